@@ -3,10 +3,11 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use lab::fixtures::example_cluster::Side;
+use lab::fixtures::example_cluster::{FILE, Side};
 use lab::fixtures::two_machine_faults::FAULTS;
 use lab::fixtures::two_machines::{TwoMachines, config, split_config};
-use lab::tools::failover_clients::ClientImpact;
+use lab::fixtures::{manual, units};
+use lab::tools::failover_clients::{ClientImpact, ClientLoad};
 use lab::{SECONDS, wait};
 
 const VIPS: [&str; 2] = ["192.168.15.111", "192.168.15.112"];
@@ -19,6 +20,13 @@ fn start_cluster(file: &str, sides: [Side; 2]) -> (MutexGuard<'static, ()>, TwoM
     let mut machines = TwoMachines::new(file, sides);
     machines.start();
     (serial, machines)
+}
+
+/// Waits until the clients have completed `count` more requests.
+#[track_caller]
+fn wait_for_requests(load: &ClientLoad, count: usize) {
+    let first = load.completed_requests().0.len();
+    wait(20 * SECONDS, "more completed requests", || load.completed_requests().0.len() >= first + count);
 }
 
 /// Injects the named faults in order. After each, both hosts must serve and no packets may loop.
@@ -109,6 +117,48 @@ fn split_vips_are_balanced() {
 }
 
 #[test]
+fn documented_second_vip_has_no_client_impact() {
+    let _serial = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
+    let machines = TwoMachines::new(&config(), [Side::Ours, Side::Ours]);
+    let page = |name: &str| manual::block(&format!("two-machines#{name}"));
+    let [a, b] = machines.machines.each_ref().map(|machine| &machine.host);
+    let [mut on_a, mut on_b] = [a, b].map(|host| manual::follow(host, &page("start-the-cluster:1")));
+    machines.wait_for_master(0);
+
+    let clients = machines.start_clients(VIPS[0]);
+    for (host, daemons) in [(b, &mut on_b), (a, &mut on_a)] {
+        host.write(units::OPTIONS_FILE, &page("restart-tcpcheck-with-the-new-option:1"));
+        let line = page("restart-tcpcheck-with-the-new-option:2");
+        host.ok(line.strip_suffix(" && systemctl restart tcpcheck\n").expect("a restart"));
+        let tcpcheck = &mut daemons[0];
+        tcpcheck.stop(10 * SECONDS);
+        *tcpcheck = units::start(host, "tcpcheck");
+        wait_for_requests(&clients, 100);
+    }
+    for host in [b, a] {
+        host.write(FILE, &split_config());
+        manual::follow(host, &page("prepare-the-second-vip:2"));
+        wait_for_requests(&clients, 100);
+    }
+    // An admin may repeat the last step.
+    for host in [b, a, b, a] {
+        manual::follow(host, &page("apply-the-second-vip:1"));
+        wait_for_requests(&clients, 100);
+    }
+    a.ok("vrrpd is-master VI_1");
+    b.ok("vrrpd is-master VI_2");
+    let old_vip = clients.finish();
+
+    let clients = machines.start_clients(VIPS[1]);
+    wait_for_requests(&clients, 100);
+    for impact in [old_vip, clients.finish()] {
+        assert_eq!((impact.broken.len(), impact.new.failed()), (0, 0), "{impact}");
+        assert_eq!(impact.new.by_server().len(), 2, "{impact}");
+    }
+    assert_eq!(machines.looped_packets(), 0);
+}
+
+#[test]
 fn moving_split_vip_has_no_client_impact() {
     let serial = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
     let mut machines = TwoMachines::new(&split_config(), [Side::Ours, Side::Ours]);
@@ -125,14 +175,10 @@ fn moving_split_vip_has_no_client_impact() {
 fn interoperates_with_keepalived_peer() {
     let (_serial, machines) = start_cluster(&config(), [Side::Ours, Side::Peer]);
     let load = machines.start_clients(VIPS[0]);
-    let more = |count: usize| {
-        let first = load.completed_requests().0.len();
-        wait(20 * SECONDS, "more completed requests", || load.completed_requests().0.len() >= first + count);
-    };
-    more(50);
+    wait_for_requests(&load, 50);
     machines.machines[0].host.ok("vrrpd release");
     machines.wait_for_master(1);
-    more(200);
+    wait_for_requests(&load, 200);
     let impact = load.finish();
     assert!(impact.broken.is_empty() && impact.new.failed() < 20, "{impact}\n{}", machines.log());
     let served = impact.new.by_server();
