@@ -1,4 +1,4 @@
-//! Both demos that the README names.
+//! The demos of the README's cluster and of a keepalived.conf.
 
 use std::process::Command;
 
@@ -30,7 +30,8 @@ fn plain_demo_builds_and_operates_the_readmes_cluster() {
         "vrid-51: MASTER",
         ": equal",
         "# tcpcheck status",
-        "-r 192.168.15.108",
+        "-r 192.168.15.108 -g' >>/etc/lvs/rules",
+        "# lvs-apply --strict",
         "would lose its VIP",
         "Applied.",
         "# tcpcheck roll",

@@ -1,16 +1,17 @@
-//! The commands of the README, with live clients.
+//! The commands of the README and the manual's deployment, with live clients.
 
 use lab::fixtures::example_cluster::{ExampleCluster, FILE, Side};
 use lab::fixtures::manual::{block, follow, strict_shell};
-use lab::fixtures::readme_setup::{DIRECTOR_BLOCK, FAST_RECIPE, RULES_FILE, SERVER_BLOCK};
+use lab::fixtures::readme_setup::{ADD_SERVER_BLOCK, DIRECTOR_BLOCK, FAST_RECIPE, RULES_FILE, SERVER_BLOCK};
+use lab::fixtures::units::OPTIONS_FILE;
 use lab::{SECONDS, wait};
 
 use crate::example_scripts::{assert_lossless, expect_servers};
 
 #[test]
 fn readme_builds_a_cluster_and_deploys_without_loss() {
-    let [add_server, deploy, list_failed] =
-        [1, 2, 3].map(|number| block(&format!("README#add-a-server-and-deploy:{number}")));
+    let deploy = block("operating#deploy-to-the-real-servers:2");
+    let list_failed = block("scripting#exit-statuses-and-json:1");
     let cluster = ExampleCluster::new(Side::Ours);
     let mut servers = [108, 109, 110].map(|last| cluster.real_server(last));
     for server in &servers {
@@ -27,13 +28,13 @@ fn readme_builds_a_cluster_and_deploys_without_loss() {
     expect_servers(&client, &["r109", "r110"]);
 
     for director in [&backup, &master] {
-        follow(&director.host, &add_server);
+        follow(&director.host, &block(ADD_SERVER_BLOCK));
     }
     expect_servers(&client, &["r108", "r109", "r110"]);
 
     master.host.ok("mkfifo /run/stopped");
     master.host.script("/etc/update", "echo updating $1; cat /run/stopped");
-    let deployment = master.host.spawn(&["bash", "-ec", &format!("PATH=$PATH:/etc\n{deploy}")]);
+    let deployment = master.host.spawn(&["bash", "-ec", &format!("cd /etc\n{deploy}")]);
     for (server, address) in servers.iter_mut().zip(["192.168.15.108", "192.168.15.109", "192.168.15.110"]) {
         deployment.wait_for_line(&format!("updating {address}"), 30 * SECONDS);
         server.kill_service();
@@ -45,6 +46,10 @@ fn readme_builds_a_cluster_and_deploys_without_loss() {
         server.serve();
     }
     assert_eq!(deployment.wait_for_exit(30 * SECONDS), 0, "{}", deployment.log());
+    for (old, new) in [(&master, &backup), (&backup, &master)] {
+        follow(&old.host, &block("README#fail-over:1"));
+        assert!(new.holds_vip() && !old.holds_vip());
+    }
     expect_servers(&client, &["r108", "r109", "r110"]);
     assert_lossless(&client);
 
@@ -58,9 +63,12 @@ fn readme_builds_a_cluster_and_deploys_without_loss() {
 #[test]
 fn fast_recipe_stops_at_its_first_failure() {
     let host = lab::Lab::new().host("director", &["192.168.15.100/21"]);
-    // The first command fails because its service does not exist, as it does on a kernel without mh.
+    // `lvs-apply` fails on this file, as it does on a kernel without mh.
+    host.ok("mkdir -p /etc/lvs");
+    host.write(RULES_FILE, "-A -t mistake\n");
+    host.write(OPTIONS_FILE, &format!("TCPCHECK_OPTIONS=\"--rules {RULES_FILE}\"\n"));
     assert_ne!(host.sh(&FAST_RECIPE).status, 0);
-    assert_eq!(host.try_read(RULES_FILE), None);
+    assert_eq!(host.try_read("/etc/sysctl.d/90-lvs-director.conf"), None);
 }
 
 #[test]

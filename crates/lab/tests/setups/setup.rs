@@ -6,7 +6,7 @@ use std::time::Duration;
 use lab::SECONDS;
 use lab::fixtures::example_cluster::{CONFIG, VIP};
 use lab::fixtures::manual::{between, block};
-use lab::fixtures::readme_setup::{FAST_RECIPE, RULES_FILE, fast_options, readme_options};
+use lab::fixtures::readme_setup::{FAST_SERVICE, RULES_FILE, fast_options, fast_tuning, readme_options};
 
 use crate::programs;
 
@@ -126,10 +126,10 @@ impl Setup {
         let twins = Self::twins();
         Self {
             name: "fast_failover",
-            scheduler: between(&FAST_RECIPE, " -s ", " &&"),
+            scheduler: between(&FAST_SERVICE, " -s ", "\n"),
             tcpcheck_options: format!("{} {}", twins.tcpcheck_options, fast_options("TCPCHECK_OPTIONS")),
             vrrpd_options: format!("{} {}", twins.vrrpd_options, fast_options("VRRPD_OPTIONS")),
-            tuning: FAST_RECIPE.lines().find(|line| line.starts_with("ipvsctl settings")),
+            tuning: Some(fast_tuning()),
             ..twins
         }
     }

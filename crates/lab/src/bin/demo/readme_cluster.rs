@@ -6,7 +6,9 @@ use anyhow::Result;
 use lab::cluster::Plan;
 use lab::fixtures::example_cluster::{FILE, VIP};
 use lab::fixtures::manual::{block, commands, needs_systemd};
-use lab::fixtures::readme_setup::{DIRECTOR_BLOCK, RULES_FILE, SERVER_BLOCK, Variant, start_units};
+use lab::fixtures::readme_setup::{
+    ADD_SERVER_BLOCK, DIRECTOR_BLOCK, RULES_FILE, SERVER_BLOCK, Variant, start_units,
+};
 use lab::fixtures::units::OPTIONS_FILE;
 use lab::{Host, SECONDS};
 use lvs_core::sys::clock;
@@ -44,14 +46,14 @@ pub(crate) fn build(sim: &mut Simulation<'_>) {
     }
 }
 
-/// Follows the rest of the README, and then runs all faults.
+/// Changes the cluster and deploys to it as the manual says, and then runs all faults.
 pub(crate) fn operate(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
     show_status(sim);
     add_server(sim);
     change_configuration(sim);
     // The default times would make the roll take over half a minute.
     let command =
-        block("README#add-a-server-and-deploy:2").replacen("roll", "roll --grace 1s --settle 1s", 1);
+        block("operating#deploy-to-the-real-servers:2").replacen("roll", "roll --grace 1s --settle 1s", 1);
     sim.roll = Some(roll::run(sim, command.trim_end()));
     let master = &sim.cluster.directors[0].host;
     sim.boot_files = [OPTIONS_FILE, RULES_FILE].map(|path| (path, master.read(path))).into();
@@ -82,7 +84,7 @@ fn show_status(sim: &mut Simulation<'_>) {
     for line in status.lines().take(2).chain(["  ..."]).chain(comparison) {
         sim.console.output(Verbosity::Steps, line);
     }
-    // tcpcheck prints the README's table only on a terminal.
+    // tcpcheck prints a table only on a terminal.
     sim.console.prompt(Verbosity::Steps, &master, "tcpcheck status");
     for line in master.ok(&["script", "-qec", "env NO_COLOR=1 tcpcheck status", "/dev/null"]).lines() {
         sim.console.output(Verbosity::Steps, line);
@@ -94,8 +96,8 @@ fn add_server(sim: &mut Simulation<'_>) {
     let server = sim.cluster.servers[0].0.clone();
     run(sim.console, Verbosity::Details, &server, SERVER_BLOCK);
     let begin = clock::now();
-    for (director, level) in sim.cluster.directors.iter().zip([Verbosity::Steps, Verbosity::Details]) {
-        run(sim.console, level, &director.host, "README#add-a-server-and-deploy:1");
+    for (director, level) in sim.cluster.directors.iter().rev().zip([Verbosity::Steps, Verbosity::Details]) {
+        run(sim.console, level, &director.host, ADD_SERVER_BLOCK);
     }
     let served_at = sim.watch(START_TIMEOUT, |sim| {
         sim.clients[0].between(begin, clock::now()).by_server().contains_key(server.name())

@@ -7,7 +7,7 @@ use crate::console::{Paint, Verbosity};
 use crate::report::Span;
 use crate::simulation::Simulation;
 
-/// The directory of the README's program `update`. The hosts have no SSH, so the program prints [`RESTART_REQUEST`] and its
+/// The directory of the manual's program `update`. The hosts have no SSH, so the program prints [`RESTART_REQUEST`] and its
 /// argument, and waits until the simulation has restarted that server.
 const PROGRAM_DIRECTORY: &str = "/run";
 const RESTART_REQUEST: &str = "restart requested for ";
@@ -31,7 +31,7 @@ pub(crate) fn run(sim: &mut Simulation<'_>, command: &str) -> Roll {
     host.script(&format!("{PROGRAM_DIRECTORY}/update"), &program);
     sim.console.prompt(Verbosity::Steps, &host, command);
     let begin = clock::now();
-    let roll = host.spawn(&["sh", "-c", &format!("PATH={PROGRAM_DIRECTORY}:$PATH; exec {command}")]);
+    let roll = host.spawn(&["sh", "-c", &format!("cd {PROGRAM_DIRECTORY} && exec {command}")]);
 
     let mut lines_read = 0;
     let end = sim.watch(60 * SECONDS, |sim| {

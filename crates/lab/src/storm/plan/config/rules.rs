@@ -2,14 +2,14 @@
 
 use super::{PERSISTENCE_TIMEOUT, lines, only_if};
 use crate::fixtures::manual::between;
-use crate::fixtures::readme_setup::{FAST_RECIPE, fast_options};
+use crate::fixtures::readme_setup::{FAST_SERVICE, fast_options};
 use crate::storm::plan::topology::NIC;
 use crate::storm::plan::{Corruption, Director, Instance, Settings};
 
 pub(super) fn render(settings: &Settings) -> String {
     let persistence = only_if(settings.is_on("persistence"), format!(" -p {PERSISTENCE_TIMEOUT}"));
     let flags =
-        if settings.is_on("persistence") { "mh-fallback" } else { between(&FAST_RECIPE, " -b ", " &&") };
+        if settings.is_on("persistence") { "mh-fallback" } else { between(&FAST_SERVICE, " -b ", "\n") };
     let flags = only_if(settings.is_on("fast-failover"), format!(" -b {flags}"));
     let mut rules = Vec::new();
     for service in settings.services() {
