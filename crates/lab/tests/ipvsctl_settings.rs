@@ -58,6 +58,23 @@ fn conn_reuse_mode_2_moves_a_reused_port_off_a_removed_server() {
 }
 
 #[test]
+fn conn_reuse_mode_1_moves_a_reused_port_with_nat() {
+    let site = site("server", "rr");
+    let DirectorSetup { director, clients, .. } = &site.ours;
+    director.ok("sysctl -qw net.ipv4.ip_forward=1");
+    for (last, server) in (1..).zip(&site.servers) {
+        server.host.ok("ip route replace 198.18.0.0/17 via 10.0.0.101");
+        director.ok(&format!("ipvsadm -e -t {VIP}:80 -r 10.0.0.{last} -m"));
+    }
+    for (port, reuse, is_moved) in [(5000, 0, false), (5001, 1, true)] {
+        set(director, "conn_reuse_mode", reuse);
+        let first = get_from(clients, port).expect("a response");
+        assert_eq!(get_from(clients, port).expect("a response") != first, is_moved, "mode {reuse}");
+        assert_eq!(setting_description(director, "conn_reuse_mode").contains("as 1 does with NAT"), is_moved);
+    }
+}
+
+#[test]
 fn conn_reuse_mode_description_matches_behavior() {
     let site = site("server", "rr");
     let DirectorSetup { director, clients, .. } = &site.ours;

@@ -122,7 +122,14 @@ fn is_udp(key: &ServiceKey) -> bool {
 
 /// Returns the effect of `conn_reuse_mode` on a client that reuses a source port, and the recommended value.
 fn port_reuse(mode: i32, read: &impl Fn(&str) -> Option<i32>) -> (String, Option<i32>) {
-    if mode <= 1 && read("expire_nodest_conn") == Some(0) {
+    // Mode 1 applies only after IPVS has seen the old connection end, which requires the server's packets or a reset.
+    if mode == 1 && read("expire_nodest_conn") == Some(0) {
+        let meaning = "with expire_nodest_conn 0 and direct routing or tunneling, a client that reuses a source port goes to \
+                       its previous real server, even at weight 0 or after its removal; 2 would schedule it again, as 1 does \
+                       with NAT, except in a persistent service";
+        return (meaning.to_owned(), None);
+    }
+    if mode <= 0 && read("expire_nodest_conn") == Some(0) {
         let meaning = "with expire_nodest_conn 0, a client that reuses a source port goes to the real server of its old connection, \
                        even at weight 0 or after its removal; 2 would schedule it again, except in a persistent service";
         return (meaning.to_owned(), None);
