@@ -36,7 +36,7 @@ fn every_example_works() {
 fn manual_and_help_list_all_options_and_subcommands() {
     let lab = Lab::new();
     let host = lab.bare_host("h");
-    let help = host.ok("ipvsctl -h");
+    let help = host.ok("ipvsctl --help");
     for option in options() {
         let name = option.long.replace('-', "\\-");
         let known = [format!("Fl -{}", option.long), format!(", -{}", option.long), format!("-{name}")];
@@ -45,6 +45,6 @@ fn manual_and_help_list_all_options_and_subcommands() {
     let subcommands = host.ok(&["ipvsctl", "completions", "bash", "--", "ipvsctl", ""]);
     for subcommand in subcommands.lines().filter(|name| *name != "help") {
         assert!(MANUAL.contains(&format!(".It Cm {subcommand}\n")), "{subcommand} is not in the manual");
-        assert!(help.contains(subcommand), "{subcommand} is not in -h");
+        assert!(help.contains(subcommand), "{subcommand} is not in --help");
     }
 }

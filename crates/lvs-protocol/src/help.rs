@@ -14,24 +14,36 @@ pub const MAX_COLUMNS: usize = 100;
 pub type Group = (&'static str, &'static [&'static str]);
 
 /// Lists the subcommands under headings, after the command's `before_help`. `usage` has one line for each form of the command.
+/// The subcommands in `rare` appear only in `--help`.
 ///
 /// Call this from [`Command::defer`], so that [`for_completion`] can undo it.
-pub fn group_subcommands(command: Command, usage: &'static str, groups: &[Group]) -> Command {
+pub fn group_subcommands(command: Command, usage: &'static str, groups: &[Group], rare: &[&str]) -> Command {
+    let short = subcommand_sections(&command, groups, rare);
+    let long = subcommand_sections(&command, groups, &[]);
+    command
+        .before_help(short)
+        .before_long_help(long)
+        // clap would list the visible subcommands a second time.
+        .mut_subcommands(|sub| sub.hide(true))
+        .override_usage(usage)
+        .help_template("{about}\n\nUsage: {usage}\n\n{before-help}{all-args}{after-help}")
+}
+
+/// Formats the command's `before_help` and its groups, without the `omitted` subcommands.
+fn subcommand_sections(command: &Command, groups: &[Group], omitted: &[&str]) -> String {
     let name_width = command.get_subcommands().map(|sub| sub.get_name().len()).max().unwrap_or(0);
-    let mut sections = String::new();
+    let mut sections = Vec::from_iter(command.get_before_help().map(ToString::to_string));
     for (heading, names) in groups {
         let mut rows = Vec::new();
-        for name in *names {
+        for name in names.iter().filter(|name| !omitted.contains(name)) {
             let about = command.find_subcommand(name).and_then(Command::get_about);
             rows.push((*name, about.map(ToString::to_string).unwrap_or_default()));
         }
-        sections += &section(heading, &rows, name_width);
-        sections += "\n\n";
+        if !rows.is_empty() {
+            sections.push(section(heading, &rows, name_width));
+        }
     }
-    let template =
-        format!("{{about}}\n\nUsage: {{usage}}\n\n{{before-help}}{sections}{{all-args}}{{after-help}}");
-    // clap would list the visible subcommands a second time.
-    command.mut_subcommands(|sub| sub.hide(true)).override_usage(usage).help_template(template)
+    sections.join("\n\n")
 }
 
 /// Returns the command without its deferred layout, which would hide the subcommands from shell completion.

@@ -22,8 +22,9 @@ use crate::state_file;
 const GROUPS: [Group; 3] = [
     ("On a real server", &["up", "check", "down"]),
     ("On a director", &["probe", "heal"]),
-    ("Boot files and setup", &["persist", "unpersist", "completions"]),
+    ("Setup", &["persist", "unpersist", "completions"]),
 ];
+const RARE_COMMANDS: [&str; 2] = ["persist", "unpersist"];
 /// The global options that do not affect a subcommand.
 const UNUSED_OPTIONS: [(&str, &[&str]); 4] = [
     ("probe", &["state_dir"]),
@@ -47,6 +48,7 @@ pub(crate) struct Cli {
     pub state_dir: PathBuf,
     /// Apply the @NAME lines of --config [default: the host name up to the first dot]
     #[arg(long, short = 'i', value_name = "NAME", global = true, help_heading = KEEPALIVED_CONF)]
+    #[arg(hide_short_help = true)]
     pub config_id: Option<String>,
     /// Print nothing on success
     #[arg(short, long, global = true, display_order = 101)]
@@ -100,7 +102,7 @@ fn help_layout(mut command: clap::Command) -> clap::Command {
     for (subcommand, options) in UNUSED_OPTIONS {
         command = hide_globals(command, subcommand, options);
     }
-    group_subcommands(command, "rs-prep [OPTIONS] <COMMAND>", &GROUPS)
+    group_subcommands(command, "rs-prep [OPTIONS] <COMMAND>", &GROUPS, &RARE_COMMANDS)
 }
 
 /// Runs rs-prep. The exit status is 0 on success, 1 on failure, and 2 for an invalid command line or configuration.
@@ -158,7 +160,11 @@ fn guessed_subcommand(args: &[OsString]) -> Option<String> {
     let ContextValue::String(word) = error.get(ContextKind::InvalidSubcommand)? else { return None };
     let advice = match word.as_str() {
         "status" | "show" | "list" => "to see the VIPs and their state, run: rs-prep check".to_owned(),
-        other => format!("to add this VIP, run: rs-prep up {}", vip::parse(other).ok()?),
+        other => {
+            let vip = vip::parse(other).ok()?;
+            let scope = if vip.is_ipv4() { " --scope host" } else { "" };
+            format!("to add this VIP, run: rs-prep up {vip}{scope} --persist")
+        }
     };
     Some(format!("'{word}' is not a subcommand; {advice}"))
 }

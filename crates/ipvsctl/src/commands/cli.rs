@@ -102,7 +102,7 @@ pub(crate) fn command() -> clap::Command {
 
 /// Returns the part of `ipvsctl --help` that precedes the list of ipvsadm's options.
 pub(crate) fn help() -> String {
-    format!("{}\n", command().after_help(overview::EXAMPLES).render_help())
+    format!("{}\n", command().after_help(overview::EXAMPLES).render_long_help())
 }
 
 /// Runs a subcommand, prints any error to standard error, and returns the exit status.

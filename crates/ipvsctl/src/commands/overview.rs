@@ -25,6 +25,7 @@ const GROUPS: [Group; 4] = [
     ("Maintenance without tcpcheck", &["drain", "resume"]),
     ("Setup and monitoring", &["settings", "metrics", "hash-check", "completions"]),
 ];
+const RARE_COMMANDS: [&str; 1] = ["hash-check"];
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
@@ -34,11 +35,15 @@ Examples:
 
 /// Returns the end of `-h`.
 pub(super) fn footer() -> String {
-    format!("{EXAMPLES}\n\n'ipvsctl --help' lists all of ipvsadm's options. See also 'ipvsctl COMMAND -h'.")
+    format!(
+        "{EXAMPLES}\n\n\
+         To change a running cluster, edit /etc/lvs/rules and run 'lvs-apply --strict'.\n\
+         'ipvsctl --help' lists all commands and options. See also 'ipvsctl COMMAND -h'."
+    )
 }
 
 /// Lists the options that edit the table, and then the subcommands.
 pub(super) fn layout(command: Command) -> Command {
     let options = section("Edit the table, with ipvsadm's options", &TABLE_OPTIONS, OPTION_WIDTH);
-    group_subcommands(command.before_help(options), USAGE, &GROUPS)
+    group_subcommands(command.before_help(options), USAGE, &GROUPS, &RARE_COMMANDS)
 }

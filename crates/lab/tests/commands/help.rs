@@ -3,8 +3,11 @@
 use std::process::{Command, Stdio};
 
 pub(crate) const TOOLS: [&str; 6] = ["ipvsctl", "tcpcheck", "vrrpd", "rs-prep", "lvs-doctor", "lvs-apply"];
-/// The commands whose options may take a second screen.
-const DAEMONS: [&str; 2] = ["vrrpd", "tcpcheck watch"];
+/// The commands that start a daemon, and the variables that hold their options.
+const DAEMONS: [(&str, &str); 2] = [("vrrpd", "VRRPD_OPTIONS"), ("tcpcheck watch", "TCPCHECK_OPTIONS")];
+/// The subcommands that only `--help` lists.
+const RARE_COMMANDS: [&str; 7] = ["snmp", "garp", "flush", "handover", "persist", "unpersist", "hash-check"];
+const README: &str = include_str!("../../../../README.md");
 const SCREEN_LINES: usize = 50;
 const SCREEN_COLUMNS: usize = 100;
 const NARROW_COLUMNS: usize = 60;
@@ -39,8 +42,7 @@ pub(crate) fn subcommands(tool: &str) -> Vec<String> {
 #[track_caller]
 fn assert_fits_a_screen(command: &str) {
     let help = ok_at(2 * SCREEN_COLUMNS, &format!("{command} -h"));
-    let screens = if DAEMONS.contains(&command) { 2 } else { 1 };
-    assert!(help.lines().count() <= screens * SCREEN_LINES, "{command} -h is too long:\n{help}");
+    assert!(help.lines().count() <= SCREEN_LINES, "{command} -h is too long:\n{help}");
     assert!(help.lines().all(|line| line.len() <= SCREEN_COLUMNS), "{command} -h is too wide:\n{help}");
     let (description, _) = help.split_once("Usage: ").expect(command);
     assert!(!description.trim().is_empty(), "{command} -h has no description:\n{help}");
@@ -59,10 +61,58 @@ fn every_help_fits_a_screen_with_a_description_and_an_example() {
     for tool in TOOLS {
         assert_fits_a_screen(tool);
         let help = ok(&format!("{tool} -h"));
+        let long_help = ok(&format!("{tool} --help"));
         for name in subcommands(tool) {
-            assert_eq!(help.matches(&format!("\n  {name}  ")).count(), 1, "{name} in {tool} -h:\n{help}");
+            let row = format!("\n  {name}  ");
+            let is_everyday = !RARE_COMMANDS.contains(&name.as_str());
+            assert_eq!(help.matches(&row).count(), usize::from(is_everyday), "{name} in {tool} -h:\n{help}");
+            assert_eq!(long_help.matches(&row).count(), 1, "{name} in {tool} --help:\n{long_help}");
             assert_fits_a_screen(&format!("{tool} {name}"));
         }
+    }
+}
+
+/// Returns true if the option has its own entry in the help. A mention in an example does not count.
+fn describes(help: &str, option: &str) -> bool {
+    // An entry has its long option in this column, after the short one.
+    let mut entries = help.lines().filter_map(|line| line.get("  -x, ".len()..));
+    entries.any(|entry| entry.split([' ', '.']).next() == Some(option))
+}
+
+#[test]
+fn short_help_of_a_daemon_has_the_options_of_the_readme_and_points_to_the_long_help() {
+    for (command, variable) in DAEMONS {
+        let help = ok(&format!("{command} -h"));
+        let (_, rest) = README.split_once(&format!("{variable}=\"")).expect(variable);
+        let (options, _) = rest.split_once('"').expect("a closing quote");
+        for option in options.split_whitespace().filter(|word| word.starts_with("--")) {
+            assert!(describes(&help, option), "{option}:\n{help}");
+        }
+        assert!(help.contains(&format!("'{command} --help'")), "{help}");
+    }
+}
+
+#[test]
+fn long_help_of_a_daemon_has_every_option() {
+    for (command, _) in DAEMONS {
+        let help = ok(&format!("{command} --help"));
+        let tool = command.split(' ').next().unwrap_or_default();
+        let offered = ok(&format!("{tool} completions bash -- {command} --"));
+        assert!(offered.contains("--metrics-listen"), "{offered}");
+        for option in offered.lines() {
+            assert!(describes(&help, option), "{option}:\n{help}");
+        }
+    }
+}
+
+#[test]
+fn check_names_one_default_file() {
+    for command in ["vrrpd check -h", "tcpcheck check -h"] {
+        let help = ok(command);
+        assert!(
+            help.contains("[default: those of this host]") && !help.contains("/etc/keepalived"),
+            "{help}"
+        );
     }
 }
 
@@ -72,6 +122,12 @@ fn plumbing_is_only_in_the_long_help_and_in_completion() {
         ("vrrpd", "--cleanup"),
         ("vrrpd", "--default-config"),
         ("vrrpd", "--record"),
+        ("vrrpd", "--socket"),
+        ("vrrpd", "--config-id"),
+        ("vrrpd", "--bird-socket"),
+        ("tcpcheck watch", "--socket"),
+        ("tcpcheck watch", "--config-id"),
+        ("tcpcheck watch", "--bird-socket"),
         ("vrrpd check", "--plan"),
         ("tcpcheck check", "--plan"),
         ("rs-prep up", "--state-dir"),

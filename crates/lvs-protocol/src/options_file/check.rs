@@ -43,6 +43,7 @@ impl Args for CheckCommand {
             .mut_arg("file", |file| {
                 file.help("A configuration or an options file [default: those of this host]")
             })
+            .mut_arg("config", |config| config.hide_default_value(true))
             .arg(options.help(format!("Validate only the daemon's options, by default those in {PATH}")))
             .arg(plan.help("Compare this host's files with the running daemon, and print JSON for lvs-apply"))
     }

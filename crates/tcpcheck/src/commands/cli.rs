@@ -19,12 +19,15 @@ const GROUPS: [Group; 2] = [
     ("Setup and monitoring", &["watch", "check", "reload", "metrics", "completions"]),
 ];
 const EXAMPLES: &str = "\
+'tcpcheck watch -h' shows the daemon's everyday options, and 'tcpcheck watch --help' shows all.
+
 Examples:
   tcpcheck status                                                    # on a director
   tcpcheck roll --strict 192.168.15.109 192.168.15.110 -- ./update   # deploy, on the master
   tcpcheck 192.168.15.109:443 192.168.15.110:443 --timeout 10s       # check once";
 const WATCH_EXAMPLES: &str = "\
-The service reads these options from TCPCHECK_OPTIONS in /etc/default/lvs-tools.
+'tcpcheck watch -h' shows the everyday options, and 'tcpcheck watch --help' shows all.
+The service reads the options from TCPCHECK_OPTIONS in /etc/default/lvs-tools.
 After you edit that file, run 'lvs-apply --strict'.
 
 Example: tcpcheck watch --rules /etc/lvs/rules --check https://192.168.15.111/healthz --via vip";
@@ -33,7 +36,7 @@ Example: tcpcheck watch --rules /etc/lvs/rules --check https://192.168.15.111/he
 #[derive(Debug, Parser)]
 #[command(name = "tcpcheck", version, args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 #[command(arg_required_else_help = true, max_term_width = MAX_COLUMNS, after_help = EXAMPLES)]
-#[command(defer(|tcpcheck| group_subcommands(tcpcheck, USAGE, &GROUPS)))]
+#[command(defer(|tcpcheck| group_subcommands(tcpcheck, USAGE, &GROUPS, &[])))]
 pub(crate) struct Cli {
     /// The subcommand; without one, the targets are checked once
     #[command(subcommand)]

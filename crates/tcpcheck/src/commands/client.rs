@@ -21,7 +21,7 @@ use crate::commands::{status_plain, status_terminal};
 #[derive(Debug, Args)]
 pub(crate) struct SocketArgs {
     /// Control socket of the daemon, if it was started with --socket
-    #[arg(long, value_name = "PATH", display_order = 100)]
+    #[arg(long, value_name = "PATH", display_order = 100, hide_short_help = true)]
     pub socket: Option<PathBuf>,
 }
 

@@ -34,6 +34,7 @@ pub(crate) struct CheckOptions {
     targets: Vec<String>,
     /// The Host header and TLS server name of each --check that names no site
     #[arg(long = "check-host", value_name = "NAME", requires = "targets", value_parser = host_name)]
+    #[arg(hide_short_help = true)]
     host: Option<String>,
     /// The HTTP statuses that pass a --check, such as 200-399,401 [default: 200-299]
     #[arg(long = "check-status", value_name = "LIST", requires = "targets", value_parser = status_list)]
@@ -53,7 +54,7 @@ pub(crate) struct CheckOptions {
     pub via: Via,
     /// With rule lines or JSON: give a failed server weight 0 instead of removing it, so that it keeps its connections
     /// (TCP services without persistence)
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub quiescent: bool,
 }

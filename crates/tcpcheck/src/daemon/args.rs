@@ -46,69 +46,73 @@ pub(crate) struct WatchArgs {
     #[command(flatten, next_help_heading = CONFIGURATION)]
     pub braces: BraceTolerance,
     /// File of drained servers, one ADDRESS[:PORT] per line; read at startup and on reload
-    #[arg(long, value_name = "FILE", help_heading = CONFIGURATION)]
+    #[arg(long, value_name = "FILE", help_heading = CONFIGURATION, hide_short_help = true)]
     pub drain_file: Option<PathBuf>,
     /// Dry run: describe the checks and print the rules that would be applied
-    #[arg(long, help_heading = CONFIGURATION)]
+    #[arg(long, help_heading = CONFIGURATION, hide_short_help = true)]
     pub explain: bool,
     #[command(flatten, next_help_heading = CHECKS)]
     pub checks: CheckOptions,
     /// Start attempts early by a random amount of up to this percentage of the interval [default: 5; under keepalived, 0]
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=50))]
-    #[arg(help_heading = CHECKS)]
+    #[arg(help_heading = CHECKS, hide_short_help = true)]
     pub jitter: Option<u8>,
     /// How to close the connection of a passed attempt
-    #[arg(long, value_enum, default_value_t = Close::Fin, help_heading = CHECKS)]
+    #[arg(long, value_enum, default_value_t = Close::Fin, help_heading = CHECKS, hide_short_help = true)]
     pub close: Close,
     /// BIRD's control socket, for BFD_CHECK [default: /run/bird/bird.ctl, else /run/bird.ctl]
-    #[arg(long, value_name = "PATH", help_heading = CHECKS)]
+    #[arg(long, value_name = "PATH", help_heading = CHECKS, hide_short_help = true)]
     pub bird_socket: Option<PathBuf>,
     /// Consecutive passed attempts that bring a failed server back
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
-    #[arg(help_heading = RECOVERY)]
+    #[arg(help_heading = RECOVERY, hide_short_help = true)]
     pub rise: u32,
     /// Flap damping: keep a server out this long after its second outage, doubling with each further outage
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = RECOVERY)]
+    #[arg(hide_short_help = true)]
     pub hold_down: Option<Duration>,
     /// Maximum hold-down; staying up for longer resets it [default: 5m]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = RECOVERY)]
+    #[arg(hide_short_help = true)]
     pub hold_down_max: Option<Duration>,
     /// Raise the weight of a recovered server gradually over this time
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = RECOVERY)]
+    #[arg(hide_short_help = true)]
     pub slow_start: Option<Duration>,
     /// Remove at most this percentage of a virtual server's real servers
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(1..=100))]
-    #[arg(help_heading = RECOVERY)]
+    #[arg(help_heading = RECOVERY, hide_short_help = true)]
     pub brake: Option<u8>,
     /// With --rules: while all servers of a service are slow or answer with an error, keep those that respond
     #[arg(long, requires = "rules", conflicts_with_all = ["config", "announce"], help_heading = RECOVERY)]
     pub fail_open: bool,
     /// Disable passive failure detection: no fast probes, and only the configured checks take a server out
     /// [also: TCPCHECK_NO_SUSPICION=1]
-    #[arg(long, help_heading = RECOVERY)]
+    #[arg(long, help_heading = RECOVERY, hide_short_help = true)]
     pub no_suspicion: bool,
     /// Update the kernel's IPVS table from the configuration and the health checks
     #[arg(long, help_heading = TABLE)]
     pub ipvs: bool,
     /// How often to check the IPVS table for changes made by other programs
     #[arg(long, default_value = "10s", value_name = "TIME", value_parser = parse_duration)]
-    #[arg(help_heading = TABLE)]
+    #[arg(help_heading = TABLE, hide_short_help = true)]
     pub resync: Duration,
     /// Remove the configured services from the table on exit
-    #[arg(long, requires = "table", help_heading = TABLE)]
+    #[arg(long, requires = "table", help_heading = TABLE, hide_short_help = true)]
     pub clear_on_exit: bool,
     /// Add the VIP of each virtual server that has its quorum to this interface, for a routing daemon to announce
-    #[arg(long, value_name = "IFACE", requires = "table", help_heading = TABLE)]
+    #[arg(long, value_name = "IFACE", requires = "table", help_heading = TABLE, hide_short_help = true)]
     pub announce: Option<String>,
     /// Balance only the VIPs that this node holds, and serve the others locally (for two directors that are also real
     /// servers and each master of a different VIP)
     #[arg(long, requires = "table", conflicts_with = "announce", help_heading = TABLE)]
+    #[arg(hide_short_help = true)]
     pub by_vip: bool,
     /// Print each state change (default: text without --ipvs, nothing with it)
-    #[arg(long, value_enum, value_name = "FORM", help_heading = MONITORING)]
+    #[arg(long, value_enum, value_name = "FORM", help_heading = MONITORING, hide_short_help = true)]
     pub events: Option<Events>,
     /// Path of the control socket for status, metrics, drain and resume (default with --ipvs: in /run/lvs)
-    #[arg(long, value_name = "PATH", help_heading = MONITORING)]
+    #[arg(long, value_name = "PATH", help_heading = MONITORING, hide_short_help = true)]
     pub socket: Option<PathBuf>,
     /// Serve Prometheus metrics over HTTP at this address; a port alone uses the loopback address [default: off]
     #[arg(long, value_name = "[ADDRESS:]PORT", value_parser = metrics_server::address, help_heading = MONITORING)]

@@ -24,7 +24,9 @@ const GROUPS: [Group; 4] = [
     ("Configuration", &["check", "reload", "completions"]),
     ("Repair and migration", &["garp", "flush", "handover"]),
 ];
+const RARE_COMMANDS: [&str; 4] = ["snmp", "garp", "flush", "handover"];
 const EXAMPLES: &str = "\
+'vrrpd -h' shows the everyday commands and options, and 'vrrpd --help' shows all.
 The service reads the daemon's options from VRRPD_OPTIONS in /etc/default/lvs-tools.
 To add a VIP, add another --vip there; 'lvs-apply -h' shows all steps.
 
@@ -47,7 +49,7 @@ const SERVICE_FILES: &str = "For service files";
 #[derive(Debug, Parser)]
 #[command(name = "vrrpd", version, args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 #[command(arg_required_else_help = true, max_term_width = MAX_COLUMNS, after_help = EXAMPLES)]
-#[command(defer(|vrrpd| group_subcommands(vrrpd, USAGE, &GROUPS)))]
+#[command(defer(|vrrpd| group_subcommands(vrrpd, USAGE, &GROUPS, &RARE_COMMANDS)))]
 pub(super) struct Cli {
     #[command(subcommand)]
     pub(super) subcommand: Option<Subcommands>,
@@ -182,6 +184,7 @@ pub(super) enum Subcommands {
 pub(super) struct SocketArgs {
     /// The name of the daemon's control socket
     #[arg(long, value_name = "NAME", default_value = control_protocol::NAME, value_parser = name, display_order = 100)]
+    #[arg(hide_short_help = true)]
     pub(super) socket: String,
 }
 
@@ -216,22 +219,23 @@ pub(super) struct DaemonArgs {
     #[command(flatten)]
     pub(super) braces: BraceTolerance,
     /// Whether to probe for a second master with ARP and repair the cause [default: $VRRPD_SPLIT_BRAIN, else repair]
-    #[arg(long, value_name = "MODE", help_heading = FAILOVER)]
+    #[arg(long, value_name = "MODE", help_heading = FAILOVER, hide_short_help = true)]
     pub(super) split_brain: Option<Mode>,
     /// Do not transfer IPVS connections at a planned failover [also: VRRPD_NO_CONNECTION_HANDOVER=1]
-    #[arg(long, help_heading = FAILOVER)]
+    #[arg(long, help_heading = FAILOVER, hide_short_help = true)]
     pub(super) no_connection_handover: bool,
     /// BIRD's control socket, for track_bfd [default: /run/bird/bird.ctl, else /run/bird.ctl]
-    #[arg(long, value_name = "PATH", help_heading = FILE)]
+    #[arg(long, value_name = "PATH", help_heading = FILE, hide_short_help = true)]
     pub(super) bird_socket: Option<PathBuf>,
     /// Record all inputs and actions of the virtual routers in this file
     #[arg(long, value_name = "FILE", hide_short_help = true, help_heading = MONITORING)]
     pub(super) record: Option<PathBuf>,
     /// Serve Prometheus metrics over HTTP at this address, or at this port on loopback [default: off]
     #[arg(long, value_name = "[ADDRESS:]PORT", value_parser = metrics_server::address, help_heading = MONITORING)]
+    #[arg(hide_short_help = true)]
     pub(super) metrics_listen: Option<SocketAddr>,
     /// Also log debug messages
-    #[arg(long, short, action = clap::ArgAction::Count, help_heading = MONITORING)]
+    #[arg(long, short, action = clap::ArgAction::Count, help_heading = MONITORING, hide_short_help = true)]
     pub(super) verbose: u8,
     #[command(flatten, next_help_heading = MONITORING)]
     pub(super) target: SocketArgs,

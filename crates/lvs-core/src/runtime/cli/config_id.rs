@@ -8,7 +8,7 @@ use crate::runtime::config;
 #[derive(Clone, Debug, Default, Args)]
 pub struct ConfigId {
     /// Use the @NAME lines of keepalived.conf [default: the host name up to its first dot]
-    #[arg(long, short = 'i', value_name = "NAME")]
+    #[arg(long, short = 'i', value_name = "NAME", hide_short_help = true)]
     config_id: Option<String>,
 }
 

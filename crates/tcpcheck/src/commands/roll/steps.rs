@@ -44,7 +44,7 @@ pub(crate) struct RollArgs {
     /// Go on only after a server has been back in service this long without a failed check
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse_duration)]
     settle: Duration,
-    /// Fail if an updated server responds with 503 during a later update; omit it for a database whose donor does so
+    /// Fail if an updated server responds with 503 during a later update; omit it for Galera
     #[arg(long)]
     strict: bool,
     /// Put the server in place of TEXT in the command's arguments, as xargs does

@@ -44,15 +44,17 @@ pub(in crate::commands) struct RouterArgs {
     pub(in crate::commands) vip: Vec<Prefix>,
     /// Seconds between advertisements, such as 1 or 0.1s; version 2 takes whole seconds
     #[arg(long, value_name = "TIME", default_value = "1", value_parser = interval, help_heading = PROTOCOL)]
+    #[arg(hide_short_help = true)]
     interval: Duration,
     /// Use VRRP version 3 over IPv4 (IPv6 always uses it)
-    #[arg(long, help_heading = PROTOCOL)]
+    #[arg(long, help_heading = PROTOCOL, hide_short_help = true)]
     v3: bool,
-    /// The VRRP version 2 password, at most 8 bytes
-    #[arg(long, value_name = "TEXT", help_heading = PROTOCOL)]
+    /// The VRRP version 2 password; only the first 8 bytes count
+    #[arg(long, value_name = "TEXT", help_heading = PROTOCOL, hide_short_help = true)]
     password: Option<String>,
     /// Read the password from the first line of this file, to keep it out of the process list
     #[arg(long, value_name = "FILE", requires = "interface", conflicts_with = "password", help_heading = PROTOCOL)]
+    #[arg(hide_short_help = true)]
     password_file: Option<PathBuf>,
     /// Do not take the VIPs from a master with a lower priority
     #[arg(long)]
