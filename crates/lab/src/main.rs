@@ -24,9 +24,7 @@ const USAGE: &str = "usage: lab SUBCOMMAND
   client ADDRESS:PORT [--from A,B..|NETWORK] [--rate N] [--timeout MS] [--protocol PROTOCOL]
                                                send requests at a steady rate
   echo-client ADDRESS:PORT [FROM]              keep one connection to 'lab echo' busy
-  vrrp-flood INTERFACE VRID RATE SECONDS       send invalid VRRP packets
   arp-flood ADDRESS INTERFACE RATE [MAC FROM]  send ARP requests or neighbor solicitations
-  check-baseline ADDRESS PORT COUNT            make only the system calls of TCP checks
   print-datagrams PATH                         print sd_notify messages
   occupy-sockets NAME...                       occupy abstract Unix socket names
 PROTOCOL is 'banner' for 'lab server', and 'tcp' or 'udp' for 'lab app'.";
@@ -64,17 +62,6 @@ fn run(words: &[&str]) -> Result<()> {
         ["echo-client", service, from] => {
             lab::tools::echo::talk(address(service)?, Some(from.parse().context("FROM")?))
         }
-        ["vrrp-flood", device, vrid, rate, seconds] => lab::tools::vrrp_flood::run(
-            device,
-            vrid.parse().context("VRID")?,
-            rate.parse().context("RATE")?,
-            Duration::from_secs(seconds.parse().context("SECONDS")?),
-        ),
-        ["check-baseline", first, port, count] => lab::tools::check_cpu_baseline::run(
-            first.parse().context("ADDRESS")?,
-            port.parse()?,
-            count.parse()?,
-        ),
         ["arp-flood", target, device, rate, syn @ ..] => arp_flood(target, device, rate, syn),
         ["http", port, status] => lab::tools::http_server::run(port.parse()?, status, Behavior::Plain),
         ["http", port, status, "tls"] => lab::tools::http_server::run(port.parse()?, status, Behavior::Tls),

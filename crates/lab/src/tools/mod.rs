@@ -2,7 +2,6 @@
 
 pub mod app_server;
 pub mod arp_flood;
-pub mod check_cpu_baseline;
 pub mod echo;
 pub mod failover_clients;
 pub mod http_server;
@@ -17,4 +16,3 @@ pub mod tcp_server;
 pub mod traffic;
 pub mod udp_server;
 pub mod unix_sockets;
-pub mod vrrp_flood;

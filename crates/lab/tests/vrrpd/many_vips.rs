@@ -78,7 +78,7 @@ fn holds_all(host: &Host) -> bool {
     host.ok("ip -o -4 address show dev ens192").matches("/32 ").count() == INSTANCES * VIPS
 }
 
-/// keepalived needs minutes for this many addresses. `scripts/bench.d/vrrpd many_instances` compares the two.
+/// keepalived needs minutes for this many addresses.
 #[test]
 fn advertisements_stay_on_time_with_thousands_of_vips() {
     let [a, b] = &routers([&file(250), &file(1)].map(String::as_str));

@@ -11,11 +11,8 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::{Parser, ValueEnum};
-use lab::fixtures::example_cluster::Director;
 use lab::tools::keep_alive_clients::Usage;
-use lab::{SECONDS, pause};
 use lvs_core::sys::clock;
-use lvs_core::time::Time;
 
 use setup::{Program, Setup};
 use site::{Fault, Site, outage};
@@ -34,9 +31,6 @@ struct Options {
     /// How often to inject each fault
     #[arg(long, default_value_t = 15)]
     runs: u32,
-    /// Inject no fault, and count the false alarms in this time
-    #[arg(long)]
-    minutes: Option<u32>,
 }
 
 /// The results of all runs of one fault.
@@ -51,10 +45,7 @@ struct Series {
 fn main() -> Result<()> {
     let options = Options::parse();
     let setup = Setup::load(&options.setup)?;
-    if let Some(minutes) = options.minutes {
-        return count_false_alarms(&setup, minutes);
-    }
-    let columns = "Fault | Program | Clients | New: mean, worst | Returning | Lost connections in all runs";
+    let columns = "Fault | Program | Clients | New: mean seconds | Sticky | Lost connections in all runs";
     writeln!(stdout(), "{}\n| {columns} |\n|---|---|---|---|---|---|", options.setup)?;
     for &fault in options.faults.as_deref().unwrap_or(Fault::value_variants()) {
         for &program in options.programs.as_deref().unwrap_or(setup.default_programs()) {
@@ -99,43 +90,5 @@ fn measure(setup: &Setup, program: Program, fault: Fault, usage: Usage, runs: u3
 fn summary(outages: &[Duration]) -> String {
     let Some(worst) = outages.iter().max() else { return "-".to_owned() };
     let mean = outages.iter().sum::<Duration>() / outages.len() as u32;
-    format!("{:.2} s, {:.2} s", mean.as_secs_f64(), worst.as_secs_f64())
-}
-
-/// Runs two healthy clusters side by side, with clients and a busy loop on each master. Both commands write the same log lines.
-fn count_false_alarms(setup: &Setup, minutes: u32) -> Result<()> {
-    let clusters = [Program::DropIn, Program::Keepalived].map(|program| {
-        let site = Site::start(setup, program, 0);
-        let backup = site.start_backup();
-        let clients = site.start_clients(Usage::Closing);
-        (program, site, backup, clients)
-    });
-    let _busy_loops =
-        clusters.each_ref().map(|(_, site, ..)| site.master.host.spawn(&["sh", "-c", "while :; do :; done"]));
-    let start = clock::now();
-    pause(minutes * 60 * SECONDS);
-    writeln!(
-        stdout(),
-        "| In {minutes} min | Failovers | Removed servers | Failed requests |\n|---|---|---|---|"
-    )?;
-    for (program, site, backup, (new, returning)) in &clusters {
-        let failovers = count_log_lines(backup, start, "Entering MASTER STATE");
-        let removals = count_log_lines(&site.master, start, "Removing service");
-        let mut requests = new.requests_since(start);
-        if let Some(returning) = returning {
-            requests.0.extend(returning.requests_since(start).0);
-        }
-        writeln!(
-            stdout(),
-            "| {program:?} | {failovers} | {removals} | {} of {} |",
-            requests.failed(),
-            requests.0.len()
-        )?;
-    }
-    Ok(())
-}
-
-fn count_log_lines(director: &Director, since: Time, text: &str) -> usize {
-    let lines = director.daemon("keepalived").lines();
-    lines.iter().filter(|line| line.at >= since && line.text.contains(text)).count()
+    format!("{:.2} (worst {:.2})", mean.as_secs_f64(), worst.as_secs_f64())
 }

@@ -46,7 +46,7 @@ impl Fault {
 }
 
 pub(crate) struct Site<'a> {
-    pub(crate) master: Director,
+    master: Director,
     network: KeepAliveSite,
     setup: &'a Setup,
     program: Program,
