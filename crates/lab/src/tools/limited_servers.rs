@@ -2,7 +2,7 @@
 //!
 //! All servers share one thread that works in ticks, because context switches are slow in user-mode Linux.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -92,6 +92,19 @@ impl LimitedServers {
     pub fn set(&self, index: usize, condition: Condition) {
         lock(&self.0)[index].set(condition).expect("the listening socket");
     }
+
+    /// Returns the percentage of the client addresses that have reached more than one server. Health checkers do not count.
+    pub fn percent_of_clients_moved(&self) -> f64 {
+        let (mut all, mut moved) = (BTreeSet::new(), BTreeSet::new());
+        for server in lock(&self.0).iter() {
+            for &peer in &server.peers {
+                if !server.checks.contains_key(&peer) && !all.insert(peer) {
+                    moved.insert(peer);
+                }
+            }
+        }
+        100.0 * moved.len() as f64 / all.len().max(1) as f64
+    }
 }
 
 fn lock(servers: &Mutex<Vec<Server>>) -> MutexGuard<'_, Vec<Server>> {
@@ -104,6 +117,8 @@ struct Server {
     condition: Condition,
     jobs: Vec<Job>,
     checks: CheckCounts,
+    /// The source addresses of all accepted connections.
+    peers: BTreeSet<Ipv4Addr>,
 }
 
 /// The number of requests for the health page from each address.
@@ -121,7 +136,14 @@ impl Server {
     #[track_caller]
     fn new(host: &Host, port: u16, limits: Limits) -> Self {
         let listener = host.on_net(|| listen(port, limits.backlog)).expect("a free port");
-        Self { listener, limits, condition: Condition::Healthy, jobs: Vec::new(), checks: CheckCounts::new() }
+        Self {
+            listener,
+            limits,
+            condition: Condition::Healthy,
+            jobs: Vec::new(),
+            checks: CheckCounts::new(),
+            peers: BTreeSet::new(),
+        }
     }
 
     fn set(&mut self, condition: Condition) -> io::Result<()> {
@@ -139,10 +161,12 @@ impl Server {
         }
         self.jobs.retain_mut(|job| job.advance(self.condition, &mut self.checks, now));
         while self.jobs.iter().filter(|job| job.response != Some(OK)).count() < self.limits.workers as usize {
-            let Ok((client, _)) = self.listener.accept4(nix::libc::SOCK_NONBLOCK | nix::libc::SOCK_CLOEXEC)
+            let Ok((client, peer)) =
+                self.listener.accept4(nix::libc::SOCK_NONBLOCK | nix::libc::SOCK_CLOEXEC)
             else {
                 return;
             };
+            self.peers.extend(peer.as_socket_ipv4().map(|peer| *peer.ip()));
             let mut job = Job { client, response: None, due: now + TIME_PER_REQUEST };
             if job.advance(self.condition, &mut self.checks, now) {
                 self.jobs.push(job);

@@ -1,12 +1,39 @@
-//! The manual's `limit_conn` recipe, with real nginx behind the README's directors.
+//! The manual's `limit_conn` recipe, with real nginx.
 
-use lab::SECONDS;
-use lab::fixtures::busy_site::{BusySite, Checker, Settings};
-use lab::tools::limited_servers::Limits;
+use lab::fixtures::busy_site::{BusySite, Checker, NGINX_BLOCK, PORT_BEHIND_NGINX, Settings, start_nginx};
+use lab::fixtures::manual::block;
+use lab::tools::limited_servers::{LimitedServers, Limits};
+use lab::{Host, Lab, SECONDS};
+
+/// Requests `count` files of a directory at once over HTTP/2, and returns how many got 200 and how many got 503.
+fn load_at_once(host: &Host, directory: &str, count: u32) -> [usize; 2] {
+    let curl = "curl -ks --noproxy 127.0.0.1 --http2 --parallel --parallel-max 300 -o /dev/null";
+    let report = "%{http_version}:%{http_code},";
+    let command = format!("{curl} -w {report} https://127.0.0.1/{directory}/[1-{count}]");
+    let responses = host.run_for(&command, 60 * SECONDS).stdout;
+    ["2:200", "2:503"].map(|response| responses.matches(response).count())
+}
+
+#[test]
+fn idle_server_answers_a_whole_http2_page_and_refuses_only_an_excess() {
+    let lab = Lab::new();
+    let hosts = [lab.host("r109", &["192.168.15.109/21"])];
+    let [host] = &hosts;
+    host.ok("openssl req -x509 -newkey ed25519 -nodes -subj /CN=lab -keyout /etc/key -out /etc/cert");
+    let site = format!("ssl_certificate /etc/cert; ssl_certificate_key /etc/key; {}", block(NGINX_BLOCK));
+    let _nginx = start_nginx(host, &site, 443);
+    let _application = LimitedServers::start(&hosts, PORT_BEHIND_NGINX, Settings::DEFAULT.limits);
+
+    // nginx allows 128 concurrent requests on one connection.
+    assert_eq!(load_at_once(host, "app", 128), [128, 0]);
+    assert_eq!(load_at_once(host, "static", 200), [200, 0]);
+    let [answered, refused] = load_at_once(host, "app", 200);
+    assert!(answered >= 128 && refused > 0, "{answered} answered, {refused} refused");
+}
 
 #[test]
 fn servers_answer_at_their_capacity_in_a_long_overload() {
-    // One worker finishes five requests per second, like the server in the manual's example.
+    // One worker finishes five requests per second, so the limit is a fifth of the manual's.
     let limits = Limits { workers: 1, ..Settings::DEFAULT.limits };
     let settings = Settings { limits, has_nginx_limit: true, ..Settings::DEFAULT };
     let mut site = BusySite::start(Checker::FailOpen, settings, 1);

@@ -26,8 +26,8 @@ struct Options {
 
 fn main() -> Result<()> {
     let options = Options::parse();
-    let columns = "Scenario | Checker | Answered: mean, worst | Median wait | Runs in which the VIP moved";
-    writeln!(stdout(), "| {columns} |\n|---|---|---|---|---|")?;
+    let columns = "Scenario | Checker | Answered: mean, worst | Median wait | Runs in which the VIP moved | Sticky clients moved";
+    writeln!(stdout(), "| {columns} |\n|---|---|---|---|---|---|")?;
     for &scenario in options.scenarios.as_deref().unwrap_or(Scenario::value_variants()) {
         for &checker in options.checkers.as_deref().unwrap_or(Checker::value_variants()) {
             writeln!(
@@ -43,12 +43,16 @@ fn main() -> Result<()> {
 /// Returns the cells with the results. Every checker gets the same arrivals.
 fn measure(scenario: Scenario, checker: Checker, runs: u32) -> String {
     let (mut mean, mut worst, mut wait, mut moves) = (0.0, 100.0, 0.0, 0);
+    let mut moved_clients = 0.0;
     for seed in 0..runs {
         let summary = scenario.play(checker, seed.into());
         mean += summary.answered / f64::from(runs);
         worst = summary.answered.min(worst);
         wait += summary.median_wait.as_secs_f64() / f64::from(runs);
+        moved_clients += summary.moved / f64::from(runs);
         moves += u32::from(summary.has_vip_moved);
     }
-    format!("{mean:.1}%, {worst:.1}% | {wait:.1} s | {moves}")
+    let moved_clients =
+        if scenario.is_persistent() { format!("{moved_clients:.0}%") } else { "-".to_owned() };
+    format!("{mean:.1}%, {worst:.1}% | {wait:.1} s | {moves} | {moved_clients}")
 }

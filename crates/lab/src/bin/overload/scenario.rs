@@ -20,6 +20,7 @@ pub(crate) enum Scenario {
     ThreeHang,
     PeakWlc,
     PeakPersistent,
+    PeakPersistentRetries,
     PeakFastRecipe,
     PeakWithRetry,
     PeakAddedServer,
@@ -37,6 +38,7 @@ impl Scenario {
             Self::Peak
             | Self::PeakWlc
             | Self::PeakPersistent
+            | Self::PeakPersistentRetries
             | Self::PeakFastRecipe
             | Self::PeakWithRetry => peak(&mut site),
             Self::PeakAddedServer => peak_with_added_server(&mut site),
@@ -53,11 +55,19 @@ impl Scenario {
         site.finish()
     }
 
+    pub(crate) fn is_persistent(self) -> bool {
+        self.settings().variant == Variant::Persistent
+    }
+
     fn settings(self) -> Settings {
         let mut settings = Settings::DEFAULT;
         match self {
             Self::PeakWlc => settings.scheduler = "wlc",
             Self::PeakPersistent => settings.variant = Variant::Persistent,
+            Self::PeakPersistentRetries => {
+                settings.variant = Variant::Persistent;
+                settings.check_retries = Some(7);
+            }
             Self::PeakFastRecipe => settings.variant = Variant::FastFailover,
             Self::PeakWithRetry => settings.retries = 1,
             Self::PeakAddedServer => settings.has_spare = true,
