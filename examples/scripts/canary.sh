@@ -6,7 +6,7 @@
 # If it or the canary fails, the canary is drained, and all new clients go to the
 # stable server. The service needs direct routing and a weighted scheduler,
 # such as wrr or wlc. To keep the result, put the weights into the rules file
-# of each director. Needs jq.
+# of each director, and run `lvs-apply --strict`. Needs jq.
 set -euo pipefail
 : "${4:?usage: canary.sh SERVICE STABLE CANARY TEST_COMMAND...}"
 service=$1 port=${1##*:}

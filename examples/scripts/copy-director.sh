@@ -12,7 +12,7 @@
 #
 # It names what it replaces. A rules file stays as FILE~, and TO's running table,
 # with its unsaved edits, as FILE.running~. Earlier backups get a number. To
-# restore one, copy it to FILE and run `tcpcheck reload`.
+# restore one, copy it to FILE and run `lvs-apply --strict`.
 # After a failure or an interruption, TO keeps serving; run it again.
 set -euo pipefail
 usage='usage: copy-director.sh FROM TO'

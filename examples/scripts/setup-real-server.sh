@@ -3,5 +3,10 @@
 set -euo pipefail
 vip=${1:?usage: setup-real-server.sh VIP}
 
-rs-prep up "$vip" --persist
+# IPv6 has no scope host, and a VIP that exists keeps its scope.
+if [[ $vip = *:* || -n $(ip address show to "$vip") ]]; then
+  rs-prep up "$vip" --persist
+else
+  rs-prep up "$vip" --scope host --persist
+fi
 rs-prep check "$vip"
