@@ -5,6 +5,16 @@ use lvs_core::ipvs::sysctl_advice::EXPIRE_NODEST_CONN_RULE;
 
 use crate::{Cluster, VIP};
 
+#[test]
+fn check_confirms_a_default_only_in_json() {
+    let cluster = Cluster::new("-s rr");
+    let rules = cluster.director.ok("ipvsctl -Sn");
+    let text = cluster.director.input("ipvsctl check -", &rules);
+    assert!(text.status == 0 && !text.stdout.contains("expire_nodest_conn"), "{text}");
+    let json = cluster.director.input("ipvsctl check --json -", &rules).stdout;
+    assert!(json.contains("expire_nodest_conn is 0") && json.contains(EXPIRE_NODEST_CONN_RULE), "{json}");
+}
+
 /// Shows the client impact of each discouraged sysctl value and of the recommended one.
 #[test]
 fn settings_advice_matches_client_impact() {
@@ -22,9 +32,6 @@ fn settings_advice_matches_client_impact() {
 
     // Counters do not advance without estimation.
     assert_eq!(advised(), ["\"expire_nodest_conn\""]);
-    assert!(!findings().contains("expire_nodest_conn"), "{}", findings());
-    let note = director.input("ipvsctl check --json -", &director.ok("ipvsctl -Sn")).stdout;
-    assert!(note.contains("expire_nodest_conn is 0") && note.contains(EXPIRE_NODEST_CONN_RULE), "{note}");
     let counted = || {
         director.ok("ipvsctl metrics").contains(
             "ipvs_service_connections_total{local_address=\"192.168.15.111\",\
