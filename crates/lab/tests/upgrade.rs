@@ -73,6 +73,9 @@ release!(f70c41fb: vrrpd_record_replays);
 // Commit 8bdc1ff0. Its other files are identical to those of the earlier releases.
 release!(v0_5_0: vrrpd_record_replays);
 
+// Its other files are identical to those of the earlier releases.
+release!(v0_6_0: vrrpd_record_replays);
+
 /// Returns the command line for the run before the upgrade. It uses the released binary if `LVS_LAB_RELEASED` is set,
 /// which is how that release's files are recorded.
 fn pre_upgrade_command(line: &str) -> String {

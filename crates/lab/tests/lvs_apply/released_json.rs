@@ -75,9 +75,32 @@ fn reports_are_compatible(release: &str) {
     compare(release, host, "", "applied");
 }
 
+fn strict_reports_are_compatible(release: &str) {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    compare(release, host, "--strict", "strict-unchanged");
+
+    cluster.prepare_servers(NEW_VIP);
+    cluster.files.with_new_site().write(host);
+    compare(release, host, "--strict", "strict-applied");
+
+    cluster.files.write(host);
+    compare(release, host, "--strict", "strict-unconfirmed");
+    compare(release, host, "--strict --yes", "strict-confirmed");
+
+    cluster.servers[0].host.ok("sysctl net.ipv4.conf.all.arp_ignore=0 net.ipv4.conf.ens192.arp_ignore=0");
+    compare(release, host, "--strict", "strict-unhealthy");
+}
+
 #[test]
 fn v0_5_0() {
     reports_are_compatible("v0_5_0");
+}
+
+#[test]
+fn v0_6_0() {
+    reports_are_compatible("v0_6_0");
+    strict_reports_are_compatible("v0_6_0");
 }
 
 #[test]

@@ -12,3 +12,5 @@ include!("9a0736b7.rs");
 // Version 0.5.0. Its API includes that of 0.4.0, 0.3.1 and the later builds of 0.3.0: f70c41fb, bb86acb5, f7a29162, 8c8b660a
 // and fe7e0d47.
 include!("8bdc1ff0.rs");
+// Version 0.6.0.
+include!("v0_6_0.rs");
