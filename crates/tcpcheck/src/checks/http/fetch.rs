@@ -7,7 +7,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use lvs_core::sys::poll::{Interest, Poll};
+use lvs_core::sys::poll::{Interest, Poll, readable};
 use lvs_core::sys::socket::tcp::{self, Connecting, Dial};
 use lvs_core::sys::tls::{Negotiated, Stream};
 
@@ -61,6 +61,10 @@ impl Fetch {
     }
 
     pub(crate) fn ready(&mut self, elapsed: Duration) -> Progress {
+        // A closed descriptor keeps causing events while a child process that is starting has a copy of it.
+        if self.search.as_ref().is_some_and(|search| !readable(search)) {
+            return Progress::Wait;
+        }
         match self.step() {
             Ok(Step::More) => {
                 let interest = self.connection.interest(self.is_request_sent());

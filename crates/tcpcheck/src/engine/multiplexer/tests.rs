@@ -27,6 +27,11 @@ fn until(engine: &mut Engine, count: usize) -> BTreeMap<u32, Outcome> {
 
 /// Runs one attempt of the check block `check` and returns its outcome.
 fn run_check(check: &str) -> Outcome {
+    until(&mut engine_with(check), 1).remove(&0).unwrap()
+}
+
+/// Returns an engine whose check 0 is the block `check`, and is due now.
+fn engine_with(check: &str) -> Engine {
     let text = format!(
         "virtual_server 10.0.0.1 80 {{\nprotocol TCP\ndelay_loop 5\nreal_server 127.0.0.1 80 {{\n{check}\n}}\n}}\n"
     );
@@ -42,5 +47,5 @@ fn run_check(check: &str) -> Outcome {
     engine.set_programs(Arc::new(programs));
     engine.set_task(0, key.task, key.schedule.timeout);
     engine.schedule(0, clock::now());
-    until(&mut engine, 1).remove(&0).unwrap()
+    engine
 }

@@ -1,5 +1,9 @@
 //! Tests of HTTP_GET against real servers.
 
+use std::os::unix::net::UnixStream;
+
+use lvs_core::sys::poll::Interest;
+
 use super::*;
 
 /// Starts a server that sends these responses, one per connection, and returns its port.
@@ -101,6 +105,19 @@ fn slow_regex_fails_only_its_own_check() {
         matches!(&outcome, Outcome::Fail(Reason::Answer(why)) if why.contains("regex takes longer")),
         "{outcome:?}"
     );
+}
+
+#[test]
+fn stale_events_do_not_fail_a_running_search() {
+    let page = format!("HTTP/1.0 200 OK\r\n\r\n{}last words", "<p>text</p>\n".repeat(300_000));
+    let port = pages(vec![page.leak()]);
+    let mut engine = engine_with(&format!(
+        "HTTP_GET {{\nconnect_port {port}\nconnect_timeout 60\nurl {{\nregex words\n}}\n}}"
+    ));
+    let (always_readable, _) = UnixStream::pair().unwrap();
+    engine.poll.add(&always_readable, 0, Interest::Read).unwrap();
+    let outcome = until(&mut engine, 1).remove(&0).unwrap();
+    assert!(matches!(outcome, Outcome::Pass { .. }), "{outcome:?}");
 }
 
 #[test]
