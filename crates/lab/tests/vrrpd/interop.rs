@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use lab::fixtures::vrrp_routers::{Program, routers};
-use lab::{Daemon, Deadline, Host, SECONDS, Signal, wait};
+use lab::{Daemon, Host, SECONDS, Signal, wait};
 
 use super::interop_cases;
 
@@ -108,23 +108,13 @@ impl<'a> RouterPair<'a> {
     }
 
     /// Waits until only host `i` has the addresses, routes or rules that the case expects on the master.
-    fn master_is(&self, i: usize, daemons: &[&Daemon]) {
+    fn master_is(&self, i: usize) {
         let what = format!("{}: {} is master", self.context, self.hosts[i].name());
-        let mut deadline = Deadline::new(self.case.timeout());
-        while !(self.holds(i, true) && self.holds(1 - i, false)) {
-            let logs: Vec<String> = daemons.iter().map(|d| d.log()).collect();
-            let states: Vec<String> = [0, 1].map(|i| self.state(i)).into();
-            assert!(!deadline.is_over(), "{what}\n{}\n{}", logs.join("\n--\n"), states.join("\n--\n"));
-            lab::pause(Duration::from_millis(100));
-        }
-    }
-
-    fn state(&self, i: usize) -> String {
-        self.hosts[i].ok(self.case.show_command)
+        wait(self.case.timeout(), &what, || self.holds(i, true) && self.holds(1 - i, false));
     }
 
     fn holds(&self, i: usize, all: bool) -> bool {
-        let state = self.state(i);
+        let state = self.hosts[i].ok(self.case.show_command);
         let has = |m: &&str| state.contains(*m);
         if all { self.case.marks.iter().all(has) } else { !self.case.marks.iter().any(has) }
     }
@@ -134,22 +124,22 @@ impl<'a> RouterPair<'a> {
     fn run_failovers(&self) {
         let (low, high) = if self.case.preempts {
             let (low, high) = (self.start(1), self.start(0));
-            self.master_is(0, &[&high, &low]);
+            self.master_is(0);
             (low, high)
         } else {
             // Without preemption the first master stays, so make the higher-priority router the first.
             let high = self.start(0);
-            self.master_is(0, &[&high]);
+            self.master_is(0);
             (self.start(1), high)
         };
         wait(self.case.timeout(), "the lower-priority router to be backup", || {
             low.log().to_lowercase().contains("backup")
         });
         high.stop(10 * SECONDS);
-        self.master_is(1, &[&high, &low]);
+        self.master_is(1);
         let high = self.start(0);
         if self.case.preempts {
-            self.master_is(0, &[&high, &low]);
+            self.master_is(0);
             high.signal(Signal::SIGSTOP);
             self.hosts[0].unplug();
             wait(self.case.timeout(), "takeover after a crash", || self.holds(1, true));
@@ -158,7 +148,7 @@ impl<'a> RouterPair<'a> {
                 high.log().to_lowercase().contains("backup")
             });
             lab::pause(self.case.interval * 5);
-            self.master_is(1, &[&high, &low]);
+            self.master_is(1);
         }
     }
 }
