@@ -32,6 +32,17 @@ fn idle_server_answers_a_whole_http2_page_and_refuses_only_an_excess() {
 }
 
 #[test]
+fn recipe_leaves_a_protected_location_of_the_site_in_effect() {
+    let host = Lab::new().host("r109", &["192.168.15.109/21"]);
+    let own_lines = "listen 80; location /downloads/private/ { deny all; }";
+    let site = block(NGINX_BLOCK).replace("listen 443 ssl http2;", own_lines);
+    let _nginx = start_nginx(&host, &site, 80);
+
+    let curl = "curl -s --noproxy 127.0.0.1 -o /dev/null -w %{http_code}";
+    assert_eq!(host.ok(&format!("{curl} http://127.0.0.1/downloads/private/report")), "403");
+}
+
+#[test]
 fn servers_answer_at_their_capacity_in_a_long_overload() {
     // One worker finishes five requests per second, so the limit is a fifth of the manual's.
     let limits = Limits { workers: 1, ..Settings::DEFAULT.limits };
