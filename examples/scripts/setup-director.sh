@@ -69,6 +69,9 @@ if [ "$(sed -E "$edit" $options)" != "$(cat $options)" ]; then
   systemctl stop vrrpd
   sed -i -E "$edit" $options
 fi
+# Installing or upgrading keepalived would start its unit, which stops ours.
+# A unit whose file is in /etc cannot be masked.
+systemctl mask --now keepalived || systemctl disable keepalived
 systemctl enable lvs-director.target
 # Naming the services makes this fail if one of them cannot start.
 systemctl start lvs-director.target tcpcheck vrrpd

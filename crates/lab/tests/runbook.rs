@@ -90,8 +90,10 @@ fn ipvsadm_guide_adds_health_checks() {
 const SYSTEMCTL: &str = r#"file=/etc/keepalived/keepalived.conf
 stop() { kill "$1"; while [ -e "/proc/$1/exe" ]; do sleep 0.05; done; }
 case "$*" in
-"enable --now keepalived") keepalived -G -f $file -p /run/k.pid -r /run/kv.pid -c /run/kc.pid;;
+"enable --now keepalived") [ ! -e /run/masked ] && keepalived -G -f $file -p /run/k.pid -r /run/kv.pid -c /run/kc.pid;;
 "disable --now keepalived") stop "$(cat /run/k.pid)";;
+"mask --now keepalived") touch /run/masked;;
+"unmask keepalived") rm /run/masked;;
 "enable lvs-director.target") ;;
 "start lvs-director.target tcpcheck vrrpd")
   setsid $tcpcheck >/run/tcpcheck.log 2>&1 &

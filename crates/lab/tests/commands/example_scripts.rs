@@ -216,6 +216,7 @@ fn scripts_build_the_example_cluster_which_survives_failures_and_a_reboot() {
             (run, init)
         });
     master.wait_for_vip(20 * SECONDS);
+    assert_eq!(on_master("systemctl show -p LoadState --value keepalived"), "masked\n");
     on_master("systemctl reload tcpcheck vrrpd && tcpcheck metrics && vrrpd metrics");
     let client = cluster.start_client(443, 4);
     expect_servers(&client, &["r109", "r110"]);
