@@ -75,6 +75,7 @@ fn diagnose_director(evidence: &Evidence, max_release: Duration, found: &mut Pro
     daemons::full_directory(&evidence.daemons, found);
     options::diagnose(evidence, found);
     next_boot::disabled_units(&evidence.daemons.units, found);
+    next_boot::enabled_keepalived(&evidence.daemons.units, found);
     config_findings::diagnose(evidence, found);
     vrrp::diagnose(evidence, max_release, found);
     connection_sync::diagnose(evidence, found);

@@ -5,6 +5,8 @@ use std::path::Path;
 
 use lvs_core::sys::file;
 
+use super::programs::is_masked;
+
 /// The target that starts both tcpcheck.service and vrrpd.service.
 pub(crate) const TARGET: &str = "lvs-director.target";
 pub(crate) const KEEPALIVED: &str = "keepalived.service";
@@ -16,7 +18,7 @@ const UNIT_DIRS: [&str; 3] = ["/etc/systemd/system", "/usr/lib/systemd/system", 
 #[derive(Debug, Default)]
 pub(crate) struct Units {
     pub active: BTreeSet<&'static str>,
-    /// Those that a link makes a dependency of another unit.
+    /// Those that a link makes a dependency of another unit, except a masked keepalived.service.
     pub enabled: BTreeSet<&'static str>,
 }
 
@@ -38,6 +40,11 @@ pub(crate) fn read() -> Units {
         if dependency_dirs.iter().any(|dir| dir.join(unit).is_symlink()) {
             units.enabled.insert(unit);
         }
+    }
+
+    // Masking a unit leaves the links that enabled it.
+    if is_masked("keepalived") {
+        units.enabled.remove(KEEPALIVED);
     }
     units
 }

@@ -44,6 +44,18 @@ pub(in crate::diagnose) fn disabled_units(Units { active, enabled }: &Units, fou
     found.add(Note, Code::NotEnabled, unit, &cause, &fix);
 }
 
+/// Notes an enabled keepalived.service beside running units that conflict with it.
+pub(in crate::diagnose) fn enabled_keepalived(Units { active, enabled }: &Units, found: &mut Problems) {
+    // The target stays active after keepalived.service has stopped its services.
+    let runs_separate_unit = active.iter().any(|unit| ![KEEPALIVED, TARGET].contains(unit));
+    if runs_separate_unit && enabled.contains(KEEPALIVED) {
+        let cause = "keepalived.service is enabled, so a boot or an upgrade of its package can start it, \
+                     which stops vrrpd and tcpcheck";
+        let fix = "systemctl disable keepalived && systemctl mask keepalived";
+        found.add(Note, Code::KeepalivedEnabled, KEEPALIVED, cause, fix);
+    }
+}
+
 /// Adds a reminder to each fix that a reboot would undo. Many of them come from the other commands.
 pub(in crate::diagnose) fn mark_temporary_fixes(found: &mut Problems) {
     // A lost VIP is already in a boot file.

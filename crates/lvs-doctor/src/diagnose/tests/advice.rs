@@ -142,6 +142,12 @@ fn units_that_would_not_start_at_boot_are_noted() {
         (both, "lvs-director.target", None),
         ("lvs-director.target tcpcheck.service vrrpd.service", both, None),
         ("keepalived.service", "keepalived.service", None),
+        ("lvs-director.target keepalived.service", "keepalived.service", None),
+        (
+            both,
+            "lvs-director.target keepalived.service",
+            Some("systemctl disable keepalived && systemctl mask keepalived"),
+        ),
         (both, "", Some("systemctl enable lvs-director.target")),
         ("vrrpd.service", "", Some("systemctl enable vrrpd.service")),
         (
