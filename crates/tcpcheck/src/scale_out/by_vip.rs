@@ -98,7 +98,13 @@ impl LocalVips {
                 (true, true) => prefer(entry, |server| self.is_own(server)),
                 (true, false) => prefer(entry, |server| !self.is_own(server)),
                 (false, true) => {}
-                (false, false) => entry.servers.retain(|server, _| self.admits(key, server)),
+                (false, false) => {
+                    entry.servers.retain(|server, _| self.admits(key, server));
+                    // The holder of the VIP has already chosen this node, and weight 0 would refuse its clients.
+                    for server in entry.servers.values_mut() {
+                        server.weight = server.weight.max(1);
+                    }
+                }
             }
             if entry.servers.is_empty() && !self.has(vip) {
                 gone.insert(*key);
@@ -197,6 +203,15 @@ mod tests {
         assert_eq!((weights(&now, 102, &both), weights(&now, 101, &both)), (vec![1, 0], vec![1]));
         assert!(now.tick(at(6000)));
         assert_eq!(weights(&now, 102, &both), [1, 1]);
+    }
+
+    #[test]
+    fn drained_local_server_accepts_the_clients_of_a_remote_vip() {
+        let drained = [(1, 0), (2, 1)];
+        let mut want = table(&[vip(101), vip(102)], &drained);
+        local_vips().restrict(&mut want, &mut BTreeSet::new());
+        assert_eq!(want.services[&vip(101)], table(&[vip(101)], &drained).services[&vip(101)]);
+        assert_eq!(want.services[&vip(102)], table(&[vip(102)], &[(1, 1)]).services[&vip(102)]);
     }
 
     #[test]

@@ -155,7 +155,7 @@ impl Director {
         done
     }
 
-    /// Returns the kernel's entries of the drained servers that have a weight.
+    /// Returns the kernel's entries of the drained servers that have a weight, where this director chooses the server.
     fn drained_with_weight(&self) -> Vec<(ServiceKey, Endpoint)> {
         let mut found = Vec::new();
         for (id, _, server) in servers(self.monitor.config()) {
@@ -163,6 +163,10 @@ impl Director {
                 continue;
             }
             for key in self.monitor.services()[id.vs as usize].keys() {
+                let remote_server = Endpoint::new([10, 0, 0, 1], 80);
+                if self.mode == Mode::ByVip && !self.local_vips.admits(key, &remote_server) {
+                    continue;
+                }
                 let endpoint = entry_endpoint(server, key);
                 if self.kernel.list(*key).iter().any(|(e, entry)| *e == endpoint && entry.weight > 0) {
                     found.push((*key, endpoint));
