@@ -11,9 +11,13 @@ use crate::engine::Finished;
 
 impl Daemon {
     pub(super) fn handle_outcome(&mut self, mut ended: Finished) {
+        if self.patient_checks.handle(&ended, &mut self.monitor) {
+            return;
+        }
         if self.passive.as_mut().is_some_and(|p| p.handle(&ended, &mut self.monitor, &mut self.engine)) {
             return;
         }
+
         let dial = self.monitor.check(ended.check).and_then(|check| check.key.task.dial());
         if let Some(source) = dial.and_then(|dial| dial.source.as_deref()) {
             ended.outcome = excuse_missing_source(ended.outcome, source);
@@ -28,9 +32,11 @@ impl Daemon {
             }
             Outcome::Pass { .. } => self.log_excused(ended.check, ended.at),
         }
+
         if let Some(due) = self.monitor.observe(ended.check, ended.outcome, ended.at) {
             self.engine.schedule(ended.check, due);
         }
+        self.patient_checks.start_if_needed(ended.check, &self.monitor, &mut self.engine, ended.at);
         let standbys = self.monitor.take_standby_starts();
         self.execute(standbys);
         for line in self.monitor.take_probe_warnings() {

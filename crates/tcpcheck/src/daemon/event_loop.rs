@@ -21,6 +21,7 @@ use lvs_core::time::Time;
 use lvs_protocol::options_file::{RunningOptions, Scope};
 use lvs_protocol::plan::KnownFindings;
 
+use super::patient_checks::PatientChecks;
 use super::rules::checksums::ChecksumPublisher;
 use super::rules::compare_rules_file::RulesFileReader;
 use crate::allowed_scripts::Programs;
@@ -97,6 +98,7 @@ pub(crate) struct Daemon {
     pub(super) excused_log: RateLimiter,
     /// Passive failure detection. `None` without `--ipvs`, or if it is disabled.
     pub(super) passive: Option<Detector>,
+    pub(super) patient_checks: PatientChecks,
     /// Under the `keepalived` command, the pipe whose end stops this daemon.
     stop_pipe: Option<OwnedFd>,
     pub(super) programs: Arc<Programs>,
@@ -167,6 +169,7 @@ impl Daemon {
             inconclusive_log: RateLimiter::default(),
             excused_log: RateLimiter::default(),
             passive,
+            patient_checks: PatientChecks::default(),
             stop_pipe,
             programs: Arc::default(),
             stop: false,

@@ -11,6 +11,7 @@ mod control_requests;
 pub(crate) mod dry_run;
 mod event_loop;
 pub(crate) mod local_addresses;
+mod patient_checks;
 pub(crate) mod reload;
 mod rules;
 mod save_and_restore;

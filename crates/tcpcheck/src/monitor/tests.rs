@@ -123,13 +123,29 @@ impl Fixture {
 
     /// Runs each check whenever it is due. `respond` returns the outcome of an attempt.
     fn run_checks(&mut self, duration: Duration, respond: impl Fn(ServerId, &Task) -> Outcome) {
+        self.run_checks_with_slow_servers(duration, &[], respond);
+    }
+
+    /// Like [`Self::run_checks`], but the servers with the indexes `only_slow` pass their patient checks.
+    fn run_checks_with_slow_servers(
+        &mut self,
+        duration: Duration,
+        only_slow: &[u32],
+        respond: impl Fn(ServerId, &Task) -> Outcome,
+    ) {
         let end = self.now + duration;
         while self.now < end {
             let running = self.monitor.numbered_checks().filter(|(_, check)| !check.is_idle);
             let (number, check) = running.min_by_key(|(_, c)| c.state.due()).unwrap();
             self.now = self.now.max(check.state.due()) + Duration::from_millis(2);
             let outcome = respond(check.servers[0], &check.key.task);
+            let patient_outcome =
+                if only_slow.contains(&check.servers[0].rs) { pass() } else { outcome.clone() };
             self.monitor.observe(number, outcome, self.now);
+            self.flush();
+            if self.monitor.patient_timeout(number).is_some() {
+                self.monitor.observe_patient_check(number, &patient_outcome);
+            }
             self.flush();
         }
     }

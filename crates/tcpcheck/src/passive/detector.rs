@@ -31,6 +31,8 @@ use crate::passive::stall_detection::Stall;
 use crate::passive::witness::{self, MAX_WITNESSES};
 use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
 
+/// How many check numbers after those of the regular checks belong to the fast probes and their witnesses.
+pub(crate) const ENGINE_NUMBERS: usize = MAX_SERIES * (1 + MAX_WITNESSES);
 /// The longest time for which reading the counters delays the health checks.
 const TIME_SLICE: Duration = Duration::from_millis(1);
 /// The number of /proc lines or virtual servers that are processed between two reads of the clock.

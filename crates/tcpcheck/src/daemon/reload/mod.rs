@@ -201,6 +201,7 @@ impl Daemon {
         }
         self.monitor.set_fail_open(self.args.fail_open());
         let commands = self.monitor.reload(next, self.seed, now);
+        self.patient_checks.cancel_outdated(&commands, &self.monitor, &mut self.engine);
         self.engine.set_vips(all_vips(self.monitor.config()));
         self.engine.set_files(&self.monitor.files(), self.args.compatibility());
         self.engine.set_bfd_sessions(&self.monitor.bfd_sessions());

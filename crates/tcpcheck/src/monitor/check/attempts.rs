@@ -19,6 +19,7 @@ pub(crate) struct Attempts {
     recent: RecentAttempts,
     failure_times: Option<Box<FailureTimes>>,
     trial: Trial,
+    has_missed_patient_check: bool,
 }
 
 /// A summary of a check's attempts since it last passed, for `--fail-open`.
@@ -47,6 +48,7 @@ impl Attempts {
             Outcome::Pass { .. } => {
                 self.passed += 1;
                 self.unanswered = 0;
+                self.has_missed_patient_check = false;
                 self.recent = RecentAttempts { has_outcome: true, ..RecentAttempts::default() };
             }
             Outcome::Fail(reason) => {
@@ -88,6 +90,16 @@ impl Attempts {
     /// Forgets the outdated attempts of an idle standby. The failure of its probe counts as its first unanswered one.
     pub(super) fn continue_after_probe(&mut self) {
         (self.last, self.unanswered, self.recent) = (None, 1, RecentAttempts::default());
+    }
+
+    /// Records the result of a patient check, and returns true if it differs from the previous one.
+    pub(super) fn record_patient_check(&mut self, has_missed: bool) -> bool {
+        std::mem::replace(&mut self.has_missed_patient_check, has_missed) != has_missed
+    }
+
+    /// Returns true if the latest patient check has failed, and no regular attempt has passed since.
+    pub(super) fn has_missed_patient_check(&self) -> bool {
+        self.has_missed_patient_check
     }
 
     /// Records a reload, which may have changed the check.

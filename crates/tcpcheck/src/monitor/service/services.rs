@@ -46,10 +46,11 @@ impl Services {
         server.set_slow_at(Some(now));
     }
 
-    /// Records the progress of a real server's recovery. It can change the table only during a peak.
+    /// Records the progress of a real server's recovery. It can change the table only in a peak, or while servers are kept.
     pub(in crate::monitor) fn record_recovery(&mut self, id: ServerId, since: Time, recovery: Recovery) {
         let service = &mut self.all[id.vs as usize];
-        if service.is_in_peak() && service.server(id.rs).recovery() != recovery {
+        let may_matter = service.is_in_peak() || service.may_fail_open();
+        if may_matter && service.server(id.rs).recovery() != recovery {
             self.dirty.insert(id.vs);
         }
         service.server_mut(id.rs).set_recovery(since, recovery);

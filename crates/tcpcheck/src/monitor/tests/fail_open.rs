@@ -1,5 +1,5 @@
 //! Tests of `--fail-open`. A pattern has one character for each server: `.` passes, `s` is slow, `e` responds with an error,
-//! `r` refuses, and `x` is silent. `v` is slow and lacks the VIP.
+//! `r` refuses, and `x` is silent. `v` is slow and lacks the VIP. `w` is slow, but passes a patient check.
 
 mod end_of_peak;
 
@@ -23,11 +23,12 @@ fn options(fail_open: FailOpen) -> Options {
 
 /// Runs the checks, and returns the servers in the table.
 fn run(fixture: &mut Fixture, seconds: u64, pattern: &str) -> String {
-    fixture.run_checks(Duration::from_secs(seconds), |id, task| {
+    let only_slow: Vec<_> = pattern.match_indices('w').map(|(index, _)| index as u32).collect();
+    fixture.run_checks_with_slow_servers(Duration::from_secs(seconds), &only_slow, |id, task| {
         Outcome::Fail(match (pattern.as_bytes()[id.rs as usize], task) {
             (b'r', _) => Reason::Refused,
             (b'x', _) | (b'v', Task::Vip(_)) => Reason::TimedOut,
-            (b's' | b'v', Task::Http(_)) => Reason::SlowPage,
+            (b's' | b'v' | b'w', Task::Http(_)) => Reason::SlowPage,
             (b'e', Task::Http(_)) => Reason::HttpStatus("/".into(), 503),
             _ => return pass(),
         })

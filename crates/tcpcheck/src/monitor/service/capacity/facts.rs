@@ -4,6 +4,7 @@ use lvs_core::desired::ServerHealth;
 use lvs_core::time::Time;
 
 use super::FailOpenEffect;
+use crate::monitor::check::patient_checks;
 use crate::monitor::check::responses::{Response, has_error, responds};
 use crate::monitor::server::real_server::Failure;
 use crate::monitor::server::steadiness::Recovery;
@@ -47,6 +48,8 @@ pub(in crate::monitor) struct ServerFacts {
     pub failed_by_timeout: bool,
     /// True if one of its retries has timed out recently.
     pub is_unsteady: bool,
+    /// True if the server has failed its latest attempt with a longer timeout too.
+    pub has_missed_patient_check: bool,
     pub recovery: Recovery,
     /// True if an earlier decision has qualified the server for `--fail-open`.
     pub is_qualified: bool,
@@ -81,6 +84,7 @@ pub(in crate::monitor) fn collect(
             has_error: has_error(server, checks),
             failed_by_timeout: server.died().is_some_and(|(_, reason)| reason.is_timeout()),
             is_unsteady: server.slow_at().is_some(),
+            has_missed_patient_check: patient_checks::has_missed(server, checks),
             recovery: server.recovery(),
             is_qualified: server.is_qualified(),
             may_divert: divert_suspects::may_divert(service, id.rs, checks, live_weight, keeps_bound_clients),

@@ -32,15 +32,18 @@ pub(super) struct Selection {
     pub is_in_peak: bool,
 }
 
-pub(super) fn select(service: &ServiceFacts, was_in_peak: bool) -> Selection {
+pub(super) fn select(service: &ServiceFacts, is_on: bool) -> Selection {
     let mut selection = Selection::default();
     let pool = Pool::count(service);
-    selection.is_in_peak = was_in_peak && !has_one_recovered(service) && !has_half_recovered(service);
-    if pool.steady > 0 && !selection.is_in_peak {
+    let has_half_recovered = has_half_recovered(service);
+    selection.is_in_peak = is_on && service.is_in_peak && !has_one_recovered(service) && !has_half_recovered;
+    let is_calm = pool.steady > 0 && !selection.is_in_peak;
+    if is_calm && (!is_on || has_half_recovered) {
         return selection;
     }
+
     for server in &service.servers {
-        if !qualifies(server, service.now) {
+        if !qualifies(server, service.now) || (is_calm && !outlasts_peak(server)) {
             continue;
         }
         selection.qualified.push(server.index);
@@ -49,19 +52,30 @@ pub(super) fn select(service: &ServiceFacts, was_in_peak: bool) -> Selection {
         }
         if is_enabled(server) {
             selection.serving.insert(server.index);
-            selection.is_in_peak |= server.response == Response::Failing(Symptom::Slow);
+            selection.is_in_peak |= !is_calm && server.response == Response::Failing(Symptom::Slow);
             selection.symptom = selection.symptom.max(server.response.symptom());
         } else if server.health.kept && !server.health.removed {
             selection.finishing.push(server.index);
         }
     }
+
     if pool.up == 0 && selection.symptom == Some(Symptom::Slow) {
         selection.serving.extend(last_server_with_error(&service.servers));
     }
     selection
 }
 
-/// Returns true if a server has carried its share for so long that those that are still slow are probably hung.
+/// Returns true if a kept server stays when a single other one has ended the peak, because it is slow and not hung.
+fn outlasts_peak(server: &ServerFacts) -> bool {
+    let works = match server.response {
+        Response::Failing(Symptom::Slow) => !server.has_missed_patient_check,
+        Response::Unknown | Response::Passing => server.failed_by_timeout,
+        Response::Unreachable | Response::Failing(Symptom::Error) => false,
+    };
+    works && server.health.kept && server.is_qualified
+}
+
+/// Returns true if a server has carried its share for so long that those that are still slow may be hung.
 fn has_one_recovered(service: &ServiceFacts) -> bool {
     let mut up = service.servers.iter().filter(|server| is_enabled(server) && server.health.up);
     up.any(|server| server.recovery == Recovery::Lasting)

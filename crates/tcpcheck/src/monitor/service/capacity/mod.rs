@@ -63,7 +63,7 @@ pub(super) fn decide(service: &ServiceFacts, options: &Options) -> Decision {
     if !options.keeps_last_server {
         return decision;
     }
-    let selection = fail_open::select(service, service.is_in_peak && options.fail_open == FailOpen::On);
+    let selection = fail_open::select(service, options.fail_open == FailOpen::On);
     decision.qualified = selection.qualified;
     if options.fail_open == FailOpen::On {
         decision.is_in_peak = selection.is_in_peak;

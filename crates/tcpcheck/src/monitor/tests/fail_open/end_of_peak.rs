@@ -20,6 +20,23 @@ fn one_server_ends_a_peak_after_twenty_seconds() {
 }
 
 #[test]
+fn slow_servers_outlast_the_peak_until_they_miss_a_patient_check() {
+    let mut fixture = in_peak(4);
+    assert_eq!(run(&mut fixture, 22, "wws."), "1 2 4");
+    assert!(!is_overloaded(&fixture));
+    assert_stays(&mut fixture, "wws.", "1 2 4");
+
+    assert_eq!(run(&mut fixture, 3, "wsw."), "1 4");
+}
+
+#[test]
+fn slow_servers_leave_once_half_have_recovered() {
+    let mut fixture = in_peak(4);
+    assert_eq!(run(&mut fixture, 30, "www."), "1 2 3 4");
+    assert_eq!(run(&mut fixture, 13, "ww.."), "3 4");
+}
+
+#[test]
 fn only_a_timed_out_retry_restarts_the_recovery() {
     for (misses, expected) in [(1, "4"), (2, "1 2 3 4")] {
         let mut fixture = in_peak(4);
