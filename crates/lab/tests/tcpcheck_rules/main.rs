@@ -12,6 +12,7 @@ mod other_programs;
 mod quiescent;
 mod random_runbooks;
 mod reload_result;
+mod reset_after;
 mod rules_file;
 mod save;
 mod site;

@@ -27,6 +27,8 @@ pub(crate) struct Options {
     pub fail_open: FailOpen,
     /// True if a failed server gets weight 0 instead of leaving the table.
     pub quiescent: bool,
+    /// How long a failed server stays in the table with weight 0.
+    pub reset_after: Option<Duration>,
     /// True if passed attempts close their connections with RST.
     pub reset: bool,
     /// Which address of a real server is checked.
@@ -40,6 +42,11 @@ pub(crate) struct Options {
 }
 
 impl Options {
+    /// Returns true if a failed server gets weight 0, for a time or for its whole outage.
+    pub(crate) fn quiesces(&self) -> bool {
+        self.quiescent || self.reset_after.is_some_and(|time| !time.is_zero())
+    }
+
     /// Returns the options that decide health and weights, each as one word in a fixed spelling.
     ///
     /// Directors of different releases compare the words, so a new option must add none while it has its default.
@@ -51,6 +58,7 @@ impl Options {
             brake_percent,
             fail_open,
             quiescent,
+            reset_after,
             via,
             jitter_percent: _,
             keeps_last_server: _,
@@ -68,6 +76,7 @@ impl Options {
         words.extend(brake_percent.map(|percent| format!("--brake={percent}")));
         words.extend((fail_open == FailOpen::On).then(|| "--fail-open".to_owned()));
         words.extend(quiescent.then(|| "--quiescent".to_owned()));
+        words.extend(reset_after.map(|time| duration_option("--reset-after", time)));
         words
     }
 }
@@ -119,6 +128,7 @@ impl Default for Options {
             keeps_last_server: false,
             fail_open: FailOpen::Unavailable,
             quiescent: false,
+            reset_after: None,
             reset: false,
             via: Via::Rip,
             may_ignore_probes: false,

@@ -25,6 +25,7 @@ impl Daemon {
     /// Writes the monitor's pending changes to the table, then reports its events.
     pub(crate) fn apply_changes(&mut self, now: Time) {
         self.debounce.written(now);
+        self.monitor.advance_reset_timers(now);
         let wanted = self.monitor.settle().map(|(desired, gone)| {
             let host = self.host_state(&desired);
             WantedTable::build(&self.monitor, desired, gone, &host)
@@ -58,6 +59,9 @@ impl Daemon {
         });
         let events = self.monitor.take_events();
         events.iter().for_each(|event| self.report(event, now));
+        for line in self.monitor.take_reset_notes() {
+            log::info!("{line}");
+        }
         if self.args.compatibility().logs_keepalived_lines() {
             // These come last, so that they are the ones that a full log queue drops.
             let lines = events.iter().flat_map(|event| log_lines::of_event(&self.monitor, event));

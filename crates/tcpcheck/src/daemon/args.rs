@@ -63,6 +63,9 @@ pub(crate) struct WatchArgs {
     /// BIRD's control socket, for BFD_CHECK [default: /run/bird/bird.ctl, else /run/bird.ctl]
     #[arg(long, value_name = "PATH", help_heading = CHECKS, hide_short_help = true)]
     pub bird_socket: Option<PathBuf>,
+    /// Give a failed server weight 0, and reset its connections if it is still down after this time
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, requires = "table", help_heading = RECOVERY)]
+    pub reset_after: Option<Duration>,
     /// Consecutive passed attempts that bring a failed server back
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     #[arg(help_heading = RECOVERY, hide_short_help = true)]
@@ -229,6 +232,7 @@ impl WatchArgs {
             keeps_last_server: self.rules.is_some(),
             fail_open: self.fail_open(),
             quiescent: self.checks.quiescent,
+            reset_after: self.reset_after,
             reset: self.close == Close::Rst,
             via: self.checks.via,
             may_ignore_probes: self.rules.is_some(),
@@ -301,6 +305,16 @@ mod tests {
             assert!(Watch::try_parse_from(line.split(' ')).is_err(), "{line}");
         }
         assert_eq!(compared("--fail-open"), format!("--fail-open {}", compared("")));
+    }
+
+    #[test]
+    fn reset_after_needs_a_table_and_is_compared() {
+        assert!(Watch::try_parse_from(["watch", "--reset-after=30s"]).is_err());
+        for (typed, word) in
+            [("--reset-after 1m", "--reset-after=60s"), ("--reset-after 0", "--reset-after=0s")]
+        {
+            assert!(compared(typed).contains(word), "{typed}");
+        }
     }
 
     #[test]

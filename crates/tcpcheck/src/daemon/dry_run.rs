@@ -69,7 +69,7 @@ fn print_services(monitor: &Monitor, out: &mut impl Write) -> io::Result<()> {
     Ok(())
 }
 
-/// Prints the effects of `--hold-down`, `--slow-start`, `--brake` and `--quiescent`.
+/// Prints the effects of `--hold-down`, `--slow-start`, `--brake`, `--quiescent` and `--reset-after`.
 fn print_flags(options: &Options, out: &mut impl Write) -> io::Result<()> {
     if let Some(hold) = options.hold_down {
         let (base, most) = (hold.base, hold.max);
@@ -81,8 +81,11 @@ fn print_flags(options: &Options, out: &mut impl Write) -> io::Result<()> {
     if let Some(percent) = options.brake_percent {
         writeln!(out, "# brake: at most {percent} % of the real servers of a virtual server are taken out")?;
     }
-    if options.quiescent {
+    if options.quiesces() {
         writeln!(out, "# quiescent: a failed server of a TCP service without persistence gets weight 0")?;
+    }
+    if let Some(time) = options.reset_after {
+        writeln!(out, "# reset: a failed server loses its connections after at most {time:?}")?;
     }
     Ok(())
 }

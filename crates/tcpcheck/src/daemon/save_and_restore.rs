@@ -58,7 +58,7 @@ pub(super) fn load_saved_state(
         saved_state.service_edits.clear();
     }
     saved_state.zero_weights_are_temporary = args.by_vip || handover_may_zero_weights(config);
-    saved_state.was_quiescent = previous.checks.quiescent;
+    saved_state.was_quiescent |= previous.checks.quiescent;
     saved_state.foreign =
         found.services.keys().filter(|key| !saved_state.owned.contains(key)).copied().collect();
     if *config.global.flush {
@@ -124,6 +124,7 @@ impl Daemon {
         if let Err(e) = table.owner.renew(self.monitor.all_keys().collect()) {
             log::error!("the daemon's lock file was deleted and cannot be recreated: {e}");
         }
+        self.reset_sysctl.restore_files();
         if let Some(rules) = &mut self.rules {
             rules.restore_files();
         }

@@ -45,6 +45,7 @@ impl Daemon {
             if let Err(e) = state_file::save(&path, state, HostChanges::default()) {
                 log::error!("{}: {e}", path.display());
             }
+            self.reset_sysctl.reconcile(false);
             self.publish_nothing_served(clock::now());
         }
         self.notify.finish();

@@ -245,6 +245,7 @@ impl Daemon {
         self.notify.configure(self.monitor.config());
         self.args.metrics_listen.into_iter().for_each(|address| self.runtime.listen_for_metrics(address));
         self.set_timeouts();
+        self.reconcile_reset_sysctl();
         self.watch_addresses(now);
         self.begin_announcing();
         self.defer_new_mh_services(now);
@@ -280,7 +281,9 @@ impl Daemon {
         // Either value of expire_nodest_conn harms some clients, so the choice is left to the site.
         let (choices, others): (Vec<_>, Vec<_>) =
             settings.into_iter().flatten().partition(|setting| setting.name == "expire_nodest_conn");
-        if let Some(Setting { name, value: 0, .. }) = choices.first() {
+        if let Some(Setting { name, value: 0, .. }) =
+            choices.first().filter(|_| self.args.reset_after.is_none())
+        {
             if self.monitor.is_quiescent() {
                 log::warn!(
                     "net.ipv4.vs.{name} is 0, but --quiescent needs 1: a client that reuses the port of a closed connection \

@@ -49,7 +49,14 @@ impl DaemonOptions for WatchArgs {
     fn can_reload(&self, option: &str, _: &Self) -> bool {
         matches!(
             option,
-            "check" | "check-host" | "check-status" | "interval" | "timeout" | "retries" | "fail-open"
+            "check"
+                | "check-host"
+                | "check-status"
+                | "interval"
+                | "timeout"
+                | "retries"
+                | "fail-open"
+                | "reset-after"
         )
     }
 }

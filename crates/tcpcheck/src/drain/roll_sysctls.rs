@@ -10,6 +10,7 @@ use lvs_core::sys::lock::Lock;
 use lvs_core::sys::sysctl::{self, Key};
 
 use crate::config::run_file;
+use crate::table::reset_sysctl;
 
 const LOCK_FILE_ENDING: &str = ".roll.lock";
 
@@ -51,10 +52,10 @@ impl Sysctls {
         Ok(())
     }
 
-    /// Turns the sysctls off again. Returns true if there were any.
+    /// Turns the sysctls off again, unless `--reset-after` now needs one. Returns true if there were any.
     pub(crate) fn restore(&self) -> Result<bool> {
         for key in &self.enabled {
-            if sysctl::read(key)? == Some(1) {
+            if sysctl::read(key)? == Some(1) && !reset_sysctl::hand_over(key)? {
                 sysctl::write(key, 0)?;
             }
         }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use lvs_core::conf::Config;
 use lvs_core::conf::findings::report::pluralize;
@@ -26,6 +27,7 @@ use crate::monitor::check::provisional_checks::SameCheck;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::server::slow_start;
 use crate::monitor::service::deferred_mh_services::DeferredServices;
+use crate::monitor::service::reset_timers::ResetTimers;
 use crate::monitor::service::services::Services;
 use crate::monitor::{EngineCommand, MonitoredServer, MonitoredService};
 
@@ -80,6 +82,7 @@ pub(crate) struct Monitor {
     pub(super) probe_warnings: Vec<String>,
     pub(super) standby_starts: Vec<EngineCommand>,
     pub(super) slow_starts: slow_start::SlowStarts,
+    pub(super) reset_timers: ResetTimers,
     pub(super) latencies: Histogram,
     /// The number of failed attempts since startup, including those of removed checks.
     pub(super) failures: u64,
@@ -96,9 +99,30 @@ impl Monitor {
         &self.config
     }
 
-    /// Returns true with `--quiescent`.
+    /// Returns true if a failed server gets weight 0, at least for a time.
     pub(crate) fn is_quiescent(&self) -> bool {
-        self.options.quiescent
+        self.options.quiesces()
+    }
+
+    /// Returns true with `--reset-after`.
+    pub(crate) fn resets_connections(&self) -> bool {
+        self.options.reset_after.is_some()
+    }
+
+    /// Changes `--reset-after`. The reload that follows applies it to all services.
+    pub(crate) fn set_reset_after(&mut self, time: Option<Duration>) {
+        self.options.reset_after = time;
+    }
+
+    /// Advances the slow starts and the timers of `--reset-after`.
+    pub(crate) fn tick(&mut self, now: Time) {
+        self.advance_slow_starts(now);
+        self.advance_reset_timers(now);
+    }
+
+    /// Returns when [`Self::tick`] should run next.
+    pub(crate) fn deadline(&self) -> Option<Time> {
+        [self.slow_starts.deadline(), self.reset_timers.deadline()].into_iter().flatten().min()
     }
 
     /// Turns `--fail-open` on or off. The reload that follows applies it to all services.

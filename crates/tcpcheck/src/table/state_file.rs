@@ -29,6 +29,9 @@ struct Saved {
     config: String,
     #[serde(default)]
     checks: CheckOptions,
+    /// True if a weight of 0 in the table may mark a failed server.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    quiesces: bool,
     #[serde(flatten)]
     host_changes: HostChanges,
     /// The manual edits in effect.
@@ -100,6 +103,7 @@ pub(crate) fn load(path: &Path) -> anyhow::Result<DaemonState> {
                 owned,
                 drained_before: drains.clone(),
                 drains,
+                was_quiescent: saved.quiesces,
                 edits: by_hand,
                 service_edits: saved.edited_services,
                 kept: saved.kept.into_iter().collect(),
@@ -129,13 +133,15 @@ fn forgotten(path: &Path, why: &str) -> anyhow::Error {
 
 /// Replaces the state file atomically.
 pub(crate) fn save(path: &Path, state: DaemonState, host_changes: HostChanges) -> io::Result<()> {
-    let SavedState { owned, drains, edits, service_edits, kept, blocked_probes, .. } = state.saved_state;
+    let SavedState { owned, drains, edits, service_edits, kept, blocked_probes, was_quiescent, .. } =
+        state.saved_state;
     let saved = Saved {
         owned: owned.into_iter().collect(),
         drained: drains.to_string(),
         drained_by_roll: drains.of_rolls().iter().map(ToString::to_string).collect(),
         config: state.config,
         checks: state.checks,
+        quiesces: was_quiescent,
         host_changes,
         edited_services: service_edits,
         kept: kept.into_iter().collect(),

@@ -7,7 +7,7 @@ use lvs_core::ipvs::table::{ServiceKey, Table};
 use super::host_state::HostState;
 use super::keep_connections::keep_connections;
 use super::keep_sh_slots::keep_sh_slots;
-use super::quiescent::keep_failed_servers;
+use super::quiescent::{keep_failed_servers, remove_overdue_servers};
 use crate::monitor::Monitor;
 use crate::scale_out::mh_order::IdleWeights;
 
@@ -30,6 +30,7 @@ impl WantedTable {
         mut gone: BTreeSet<ServiceKey>,
         host: &HostState<'_>,
     ) -> Self {
+        remove_overdue_servers(monitor, &mut services);
         keep_failed_servers(monitor, &mut services);
         keep_connections(monitor, &mut services, host);
         keep_sh_slots(monitor, &mut services, host);

@@ -89,6 +89,7 @@ fn read(
     let mut new_options = None;
     if let Some((new_args, options)) = new {
         (args.checks, args.fail_open) = (new_args.checks, new_args.fail_open);
+        args.reset_after = new_args.reset_after;
         new_options = Some(Box::new((args.clone(), options)));
     }
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
@@ -200,6 +201,7 @@ impl Daemon {
             passive.interrupt(&self.monitor, &mut self.engine, now);
         }
         self.monitor.set_fail_open(self.args.fail_open());
+        self.monitor.set_reset_after(self.args.reset_after);
         let commands = self.monitor.reload(next, self.seed, now);
         self.patient_checks.cancel_outdated(&commands, &self.monitor, &mut self.engine);
         self.engine.set_vips(all_vips(self.monitor.config()));
@@ -217,6 +219,7 @@ impl Daemon {
         self.set_timeouts();
         self.reconcile_sync_daemons();
         self.apply_changes(now);
+        self.reconcile_reset_sysctl();
         self.save_state(now);
         self.publish_checksums(now);
         // Freeing a large configuration is slow and must not delay the checks.

@@ -59,7 +59,7 @@ pub(crate) struct SavedState {
     pub drained_before: DrainList,
     /// True if any weight of 0 may be temporary, set by `--by-vip` or a vrrpd handover and not by a check.
     pub zero_weights_are_temporary: bool,
-    /// True if the previous daemon ran with `--quiescent`.
+    /// True if the previous daemon gave failed servers weight 0.
     pub was_quiescent: bool,
 }
 
@@ -90,9 +90,7 @@ impl Monitor {
         now: Time,
     ) -> (Self, Vec<EngineCommand>) {
         let keys = desired::keys(&config);
-        let may_have_quiesced = options.quiescent || saved_state.was_quiescent;
-        let quiesced =
-            if may_have_quiesced { saved_state.quiesced(&config, &keys, found) } else { BTreeSet::new() };
+        let quiesced = saved_state.quiesced(&config, &options, &keys, found);
         let reserved = desired::reserved(&config);
         let (reserved, gone) = saved_state.owned.into_iter().partition(|key| reserved.holds(key));
         let each = config.virtual_servers.iter().zip(&keys);
@@ -146,6 +144,7 @@ impl Monitor {
         commands.extend(monitor.stop_unneeded_standbys(now));
         monitor.restore_manual_edits(saved_state.edits, found);
         monitor.restore_service_edits(saved_state.service_edits.into_iter().filter(|edit| edit.is_in(found)));
+        monitor.restart_grace_periods(&weights);
         monitor.restore_steadiness(now);
         monitor.continue_slow_starts(&weights, now);
         monitor.add_startup_events(&serving);
@@ -158,6 +157,7 @@ impl Monitor {
             kept: self.saved_names(|server| server.health().kept),
             blocked_probes: self.saved_names(|server| server.probe().role == Role::Blocked),
             owned: self.all_keys().chain(self.reserved.iter().copied()).collect(),
+            was_quiescent: self.options.quiesces(),
             drains: self.drains.clone(),
             edits: self.manual_edits().map(|(op, weight)| (op.clone(), weight)).collect(),
             service_edits: self.service_edits().cloned().collect(),

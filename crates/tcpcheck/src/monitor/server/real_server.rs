@@ -9,6 +9,7 @@ use super::steadiness::Recovery;
 use crate::checks::outcome::Reason;
 use crate::monitor::MonitoredCheck;
 use crate::monitor::check::vip_probes::{Purpose, VipProbe};
+use crate::monitor::service::reset_timers::GracePeriod;
 
 /// The current outage of a server that had clients when it failed.
 #[derive(Clone, Copy, Debug)]
@@ -32,6 +33,7 @@ pub(crate) struct MonitoredServer {
     slow_at: Option<Time>,
     coping_since: Time,
     recovery: Recovery,
+    grace_period: GracePeriod,
     qualified: bool,
     unproven: bool,
     unreported: bool,
@@ -53,6 +55,7 @@ impl MonitoredServer {
             slow_at: None,
             coping_since: now,
             recovery: Recovery::None,
+            grace_period: if serves { GracePeriod::Unused } else { GracePeriod::Over },
             qualified: kept,
             unproven: false,
             unreported: false,
@@ -127,6 +130,14 @@ impl MonitoredServer {
 
     pub(in crate::monitor) fn set_recovery(&mut self, coping_since: Time, recovery: Recovery) {
         (self.coping_since, self.recovery) = (coping_since, recovery);
+    }
+
+    pub(crate) fn grace_period(&self) -> GracePeriod {
+        self.grace_period
+    }
+
+    pub(in crate::monitor) fn set_grace_period(&mut self, period: GracePeriod) {
+        self.grace_period = period;
     }
 
     /// Returns true if each of the server's checks has passed at some time. A pass of the probe stands for its standby.

@@ -95,15 +95,10 @@ impl SlowStarts {
 
 impl Monitor {
     /// Advances the weights of servers in slow start.
-    pub(crate) fn tick(&mut self, now: Time) {
+    pub(in crate::monitor) fn advance_slow_starts(&mut self, now: Time) {
         for (id, share) in self.slow_starts.tick(now) {
             self.services.edit_server(id).set_share(share);
         }
-    }
-
-    /// Returns when [`Self::tick`] should run next.
-    pub(crate) fn deadline(&self) -> Option<Time> {
-        self.slow_starts.deadline()
     }
 
     /// Continues the ramps of servers that have a partial weight in the kernel's existing table.

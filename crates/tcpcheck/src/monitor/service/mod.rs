@@ -6,5 +6,6 @@ mod desired_table;
 mod divert_suspects;
 pub(crate) mod manual_edits;
 pub(crate) mod quiescent;
+pub(crate) mod reset_timers;
 pub(super) mod services;
 pub(super) mod virtual_server;

@@ -7,6 +7,7 @@ use lvs_core::ipvs::table::{Protocol, Service, ServiceKey, Table};
 
 use crate::config::build_checks::{ServerId, servers};
 use crate::config::entry_endpoint;
+use crate::config::options::Options;
 use crate::monitor::lifecycle::initial_state::{SavedState, manually_edited};
 
 /// Returns true if weight 0 keeps all new clients of a service away from a server.
@@ -18,13 +19,18 @@ pub(crate) fn applies_to(key: &ServiceKey, service: &Service) -> bool {
 }
 
 impl SavedState {
-    /// Returns the servers that have weight 0 in the table `found` because they have failed under `--quiescent`.
+    /// Returns the servers that have weight 0 in the table `found` because they have failed.
     pub(in crate::monitor) fn quiesced(
         &self,
         config: &Config,
+        options: &Options,
         keys: &[Vec<ServiceKey>],
         found: &Table,
     ) -> BTreeSet<ServerId> {
+        if !options.quiesces() && !self.was_quiescent {
+            return BTreeSet::new();
+        }
+
         let edited = manually_edited(config, keys, &self.edits);
         let mut quiesced = BTreeSet::new();
         for (id, _, server) in servers(config) {

@@ -1,5 +1,7 @@
 //! Tests of the whole path from the monitor to an in-memory kernel.
 
+mod reset_after;
+
 use std::cell::RefCell;
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -126,6 +128,7 @@ impl Director {
     }
 
     fn write_changes(&mut self) {
+        self.monitor.advance_reset_timers(self.now);
         if let Some((desired, gone)) = self.monitor.settle() {
             self.write(desired, gone);
         }
@@ -337,10 +340,13 @@ proptest! {
         brake_percent in prop::option::of(Just(25)),
         keeps_last_server in any::<bool>(),
         quiescent in any::<bool>(),
+        reset_after in prop::option::of((0..4u64).prop_map(Duration::from_secs)),
         slow_start in prop::option::of(Just(Duration::from_secs(10))),
         compatibility in select(vec![Compatibility::default(), Compatibility::Keepalived]),
     ) {
-        let options = Options { brake_percent, keeps_last_server, quiescent, slow_start, compatibility, ..Options::default() };
+        let options = Options {
+            brake_percent, keeps_last_server, quiescent, reset_after, slow_start, compatibility, ..Options::default()
+        };
         let mut director = Director::start(&text, options, mode);
         director.moves_persistent_clients = moves_persistent_clients;
         prop_assert_eq!(director.resync(), []);

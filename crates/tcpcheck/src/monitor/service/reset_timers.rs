@@ -1,0 +1,135 @@
+//! `--reset-after`: times how long each failed server has had weight 0.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use lvs_core::desired::ServerHealth;
+use lvs_core::ipvs::table::Table;
+use lvs_core::time::Time;
+
+use super::quiescent::applies_to;
+use crate::config::build_checks::servers;
+use crate::config::options::Options;
+use crate::config::service_names::name;
+use crate::monitor::event::seconds;
+use crate::monitor::{Monitor, MonitoredService};
+
+/// The time in which a failed server has weight 0 and keeps its connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum GracePeriod {
+    /// No timer runs: the server is up, kept or drained, or the option is off.
+    Unused,
+    RunningSince(Time),
+    /// Under `--reset-after`, the server stays out of the table until it is up or kept.
+    Over,
+}
+
+impl GracePeriod {
+    /// Returns the state at `now`. `gets_weight_0` is false if a failure removes the server at once.
+    fn next(self, health: &ServerHealth, gets_weight_0: bool, limit: Option<Duration>, now: Time) -> Self {
+        if health.up || health.kept {
+            return Self::Unused;
+        }
+        if !gets_weight_0 || health.removed {
+            return Self::Over;
+        }
+
+        let Some(limit) = limit else { return Self::Unused };
+        let since = match self {
+            Self::Over => return Self::Over,
+            _ if health.drained => return Self::Unused,
+            Self::Unused => now,
+            Self::RunningSince(since) => since,
+        };
+        if now.since(since) < limit { Self::RunningSince(since) } else { Self::Over }
+    }
+}
+
+/// The grace periods that are running.
+#[derive(Default)]
+pub(in crate::monitor) struct ResetTimers {
+    now: Time,
+    /// When the first grace period of each virtual server ends.
+    ends: BTreeMap<u32, Time>,
+    /// No grace period ends before this time.
+    deadline: Option<Time>,
+    notes: Vec<String>,
+}
+
+impl ResetTimers {
+    /// Updates the grace periods of a virtual server, whose services are in `want`.
+    pub(super) fn settle(&mut self, service: &mut MonitoredService, want: &Table, options: &Options) {
+        let is_suitable = |key| want.services.get(key).is_some_and(|entry| applies_to(key, &entry.service));
+        let quiesces = options.quiesces() && service.keys().iter().any(is_suitable);
+        self.ends.remove(&service.index());
+
+        for rs in 0..service.config().real_servers.len() as u32 {
+            let (config, server) = (&service.config().real_servers[rs as usize], service.server(rs));
+            let gets_weight_0 = quiesces || *config.inhibit_on_failure;
+            let period =
+                server.grace_period().next(server.health(), gets_weight_0, options.reset_after, self.now);
+
+            match (server.grace_period(), period, options.reset_after) {
+                (_, GracePeriod::RunningSince(since), Some(limit)) => {
+                    self.schedule(service.index(), since + limit);
+                }
+                (GracePeriod::RunningSince(since), GracePeriod::Over, Some(_)) => self.notes.push(format!(
+                    "{}: resetting the connections of {}, which has had weight 0 for {}",
+                    name(service.config()),
+                    *config.endpoint,
+                    seconds(self.now.since(since))
+                )),
+                _ => {}
+            }
+            service.server_mut(rs).set_grace_period(period);
+        }
+    }
+
+    fn schedule(&mut self, vs: u32, end: Time) {
+        let first = self.ends.entry(vs).or_insert(end);
+        *first = end.min(*first);
+        self.deadline = Some(self.deadline.map_or(end, |deadline| deadline.min(end)));
+    }
+
+    pub(in crate::monitor) fn deadline(&self) -> Option<Time> {
+        self.deadline
+    }
+
+    /// Prepares for a reload, which renumbers the virtual servers and then settles each of them.
+    pub(in crate::monitor) fn clear(&mut self) {
+        self.ends.clear();
+    }
+}
+
+impl Monitor {
+    /// Sets the time for [`Self::settle`], and marks the virtual servers in which a grace period has ended.
+    pub(crate) fn advance_reset_timers(&mut self, now: Time) {
+        let timers = &mut self.reset_timers;
+        timers.now = now;
+        if timers.deadline.take_if(|deadline| *deadline <= now).is_none() {
+            return;
+        }
+
+        for (vs, end) in std::mem::take(&mut timers.ends) {
+            if end <= now {
+                self.services.edit(vs);
+            } else {
+                timers.schedule(vs, end);
+            }
+        }
+    }
+
+    /// Removes and returns the log lines about the grace periods that have ended.
+    pub(crate) fn take_reset_notes(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.reset_timers.notes)
+    }
+
+    /// Gives a whole grace period to each server that the kernel's table has at the start, with any weight.
+    pub(in crate::monitor) fn restart_grace_periods(&mut self, weights: &[Option<Vec<Option<u32>>>]) {
+        for (id, ..) in servers(&self.config) {
+            if weights[id.vs as usize].as_ref().is_some_and(|found| found[id.rs as usize].is_some()) {
+                self.services.edit_server(id).set_grace_period(GracePeriod::Unused);
+            }
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! `--reset-after`. Each step takes one second.
+
+use super::*;
+
+const IDLE: &[u32] = &[0, 10, 10];
+const REMOVED: &[u32] = &[10, 10];
+
+fn reset_after(seconds: u64) -> Options {
+    Options { reset_after: Some(Duration::from_secs(seconds)), keeps_last_server: true, ..Options::default() }
+}
+
+/// Returns a director whose first server has just failed.
+fn after_failure(lines: &str, options: Options) -> Director {
+    let mut director = Director::start(&three_servers(lines), options, Mode::Alone);
+    director.play(refusal(), None);
+    director
+}
+
+fn weights_after(director: &mut Director, seconds: u32) -> Vec<u32> {
+    for _ in 0..seconds {
+        director.play(Step::Wait, None);
+    }
+    director.weights()
+}
+
+#[test]
+fn failed_server_has_weight_0_until_its_time_is_over() {
+    for (lines, quiescent) in [("", false), ("", true), ("inhibit_on_failure", false)] {
+        let mut director = after_failure(lines, Options { quiescent, ..reset_after(30) });
+        assert_eq!(weights_after(&mut director, 29), IDLE, "{lines}, {quiescent}");
+        assert_eq!(weights_after(&mut director, 1), REMOVED, "{lines}, {quiescent}");
+        assert_eq!(director.monitor.deadline(), None);
+    }
+}
+
+#[test]
+fn server_leaves_at_once_with_time_0_or_where_weight_0_would_hold_clients() {
+    for (lines, seconds) in
+        [("", 0), ("inhibit_on_failure", 0), ("protocol UDP", 30), ("persistence_timeout 60", 30)]
+    {
+        assert_eq!(after_failure(lines, reset_after(seconds)).weights(), REMOVED, "{lines}");
+    }
+}
+
+#[test]
+fn each_outage_has_the_whole_time() {
+    let mut director = after_failure("", reset_after(30));
+    for outage in [20, 40] {
+        weights_after(&mut director, outage);
+        director.play(Step::Outcome(0, Outcome::pass(Duration::ZERO)), None);
+        director.play(refusal(), None);
+        assert_eq!(weights_after(&mut director, 29), IDLE);
+    }
+}
+
+#[test]
+fn reload_does_not_restart_the_timer() {
+    let mut director = after_failure("", reset_after(30));
+    director.play(Step::Reload(three_servers("")), None);
+    assert_eq!(weights_after(&mut director, 28), IDLE);
+    assert_eq!(weights_after(&mut director, 1), REMOVED);
+}
+
+#[test]
+fn timer_of_a_drained_server_starts_when_it_is_resumed() {
+    let mut director = after_failure("", reset_after(30));
+    director.play(Step::Drain(1, Some(DrainMode::Graceful)), None);
+    assert_eq!(weights_after(&mut director, 60), IDLE);
+
+    director.play(Step::Drain(1, None), None);
+    assert_eq!(weights_after(&mut director, 29), IDLE);
+    assert_eq!(weights_after(&mut director, 1), REMOVED);
+}
+
+#[test]
+fn kept_server_stays() {
+    let mut director = Director::start(&three_servers(""), reset_after(30), Mode::Alone);
+    for other in [2, 3] {
+        director.play(Step::Drain(other, Some(DrainMode::Now)), None);
+    }
+    director.play(refusal(), None);
+    assert_eq!(weights_after(&mut director, 60), [10]);
+}
