@@ -3,8 +3,9 @@
 # on one server at a time:
 #   restart-real-server.sh /srv/draining 192.168.15.111:443 https://localhost/healthz systemctl restart app
 # The health page at the URL must fail while the file exists. The directors must
-# check that page with `tcpcheck watch --quiescent` or inhibit_on_failure, and
-# have net.ipv4.vs.expire_nodest_conn=1. The service must be TCP without
+# check that page with `tcpcheck watch --reset-after TIME`, where TIME exceeds
+# NOTICE_TIME plus GRACE_TIME. --quiescent or inhibit_on_failure work too, with
+# net.ipv4.vs.expire_nodest_conn=1. The service must be TCP without
 # persistence, and use direct routing or a tunnel. Needs curl and ss.
 #
 # 1. The script creates the file, and waits NOTICE_TIME for the directors.

@@ -4,19 +4,22 @@
 # VRRP password, first write it to /etc/lvs/password.
 # Without a priority, the directors are twins: one that returns leaves the VIP
 # where it is. Otherwise, the one with the highest priority takes the VIP.
-# Pass --fail-open for web sites, but not if the director balances a database.
+# --fail-open selects "--timeout 1s --fail-open" instead of --reset-after. It is
+# for servers that limit their queues, and never for a database.
 # Existing rules and options are kept, so a second run changes only the
 # interface and the priority.
 set -euo pipefail
 usage='usage: setup-director.sh [--fail-open] INTERFACE [PRIORITY]'
 fail_open=
+on_failure='--reset-after 30s'
 if [ "${1-}" = --fail-open ]; then
-  fail_open=' --fail-open'
+  fail_open=yes
+  on_failure='--timeout 1s --fail-open'
   shift
 fi
 interface=${1:?$usage} priority=${2-}
 vip=192.168.15.111
-checks="--check https://$vip/healthz --via vip --interval 1s --timeout 1s"
+checks="--check https://$vip/healthz --via vip --interval 1s $on_failure"
 rules="-A -t $vip:443 -s rr
 -a -t $vip:443 -r 192.168.15.109:443 -g -w 1
 -a -t $vip:443 -r 192.168.15.110:443 -g -w 1"
@@ -47,7 +50,7 @@ fi
 mkdir -p /etc/lvs /etc/default
 if ! grep -qs ^TCPCHECK_OPTIONS= $options; then
   [ -s /etc/lvs/rules ] || echo "$rules" >/etc/lvs/rules
-  echo "TCPCHECK_OPTIONS=\"--rules /etc/lvs/rules $checks$fail_open\"" >>$options
+  echo "TCPCHECK_OPTIONS=\"--rules /etc/lvs/rules $checks\"" >>$options
 fi
 if ! grep -q ^VRRPD_OPTIONS= $options; then
   vrrp="--interface $interface --vrid 51"

@@ -253,20 +253,21 @@ fn setup_without_a_priority_writes_the_readmes_options_and_keeps_an_earlier_prio
         let output = host.sh(&format!("PATH=/etc/bin:$PATH {} {arguments}", script("setup-director.sh")));
         (output.status, host.read("/etc/default/lvs-tools"))
     };
-    let (_, twin) = setup("--fail-open ens192");
+    let (_, twin) = setup("ens192");
     assert!(
         twin.lines().count() == 2 && manual::block(readme_setup::DIRECTOR_BLOCK).contains(&twin),
         "{twin}"
     );
-    for (arguments, status) in [("--fail-open ens192", 0), ("ens192", 0), ("ens192 90", 2), ("ens192 ''", 2)]
+    for (arguments, status) in [("--fail-open ens192", 2), ("ens192", 0), ("ens192 90", 2), ("ens192 ''", 2)]
     {
         assert_eq!(setup(arguments), (status, twin.clone()), "{arguments}");
     }
 
     host.ok("rm /etc/default/lvs-tools");
-    let plain = twin.replace(" --fail-open", "");
-    assert_eq!(setup("ens192"), (0, plain.clone()));
-    assert_eq!(setup("--fail-open ens192"), (2, plain), "the script keeps existing options");
+    let failing_open = twin.replace("--reset-after 30s", "--timeout 1s --fail-open");
+    for arguments in ["--fail-open ens192", "--fail-open ens192", "ens192"] {
+        assert_eq!(setup(arguments), (0, failing_open.clone()), "{arguments}");
+    }
 
     host.ok("rm /etc/default/lvs-tools");
     let (_, preferred) = setup("ens192 110");

@@ -96,7 +96,7 @@ impl<A: Application> Site<A> {
 
 /// Gives a new director the services and options of a row of the manual's table.
 fn configure(director: &Host, recipe: &str, vips: &BTreeSet<IpAddr>) {
-    let [services, options, fail_open] = table_row("checks", recipe).try_into().expect("three cells");
+    let [services, options, reset_after] = table_row("checks", recipe).try_into().expect("three cells");
     for line in quoted(&services) {
         director.ok(&format!("ipvsctl {line}"));
         let service = line.split(' ').collect::<Vec<_>>()[1..3].join(" ");
@@ -105,11 +105,9 @@ fn configure(director: &Host, recipe: &str, vips: &BTreeSet<IpAddr>) {
         }
     }
     director.ok("ipvsctl save");
-    let mut tcpcheck = vec!["--rules /etc/lvs/rules --via vip --interval 1s --timeout 1s"];
+    let mut tcpcheck = vec!["--rules /etc/lvs/rules --via vip --interval 1s --reset-after"];
+    tcpcheck.extend(quoted(&reset_after));
     tcpcheck.extend(quoted(&options));
-    if fail_open == "Yes" {
-        tcpcheck.push("--fail-open");
-    }
     let vips = Vec::from_iter(vips.iter().map(|vip| format!("--vip {vip}"))).join(" ");
     let vrrpd = format!("--interface ens192 --vrid 51 {vips} --nopreempt --follow-checks --sync-connections");
     units::write_options(director, &tcpcheck.join(" "), &vrrpd);
@@ -353,7 +351,6 @@ fn syslog_over_udp() {
 fn udp_clients_with_a_fixed_port_leave_a_dead_server_with_the_sysctl() {
     let site = Site::<Syslog>::start("Syslog over UDP");
     site.director.ok("ipvsctl -E -u 192.168.15.111:514 -s rr");
-    follow(&site.director, &block("balancing#set-an-ipvs-sysctl:1"));
     site.expect(CLIENTS[0], &["r109", "r110"]);
     site.servers[0].power_off();
     site.expect(CLIENTS[0], &["r110"]);
