@@ -1,4 +1,4 @@
-//! Finds the paths that clients would take for the first time, and a control for each. No I/O.
+//! Finds the paths that clients would take for the first time, and the controls for each. No I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -30,6 +30,7 @@ pub(crate) struct Today {
     vips: BTreeSet<IpAddr>,
     /// The VIP and the server of each path with direct routing.
     direct: BTreeSet<(IpAddr, IpAddr)>,
+    by_target: BTreeMap<(Method, Target), Path>,
     by_server: BTreeMap<(Method, IpAddr), Path>,
     by_vip: BTreeMap<(Method, IpAddr), Path>,
     by_method: BTreeMap<Method, Path>,
@@ -45,6 +46,7 @@ impl Today {
         }
         // This host cannot probe itself.
         if !director.own_addresses.contains(&server) {
+            self.by_target.insert((path.method, path.target), path);
             self.by_server.insert((path.method, server), path);
             self.by_vip.insert((path.method, vip), path);
             self.by_method.insert(path.method, path);
@@ -64,8 +66,26 @@ impl Today {
         self.direct.contains(&(path.target.address.ip(), path.server.ip()))
     }
 
-    /// Returns the most similar path. A new server probably has the firewall of the others, above all of the same VIP.
-    pub(crate) fn control_of(&self, path: &Path) -> Option<Path> {
+    /// Returns the paths with which to compare a failed probe of `path`, the most significant first.
+    ///
+    /// Firewalls and listeners differ by port, so that is a path to the same target if there is one. A path to
+    /// another target adds evidence only about a server or a method that the first one lacks.
+    pub(crate) fn controls_of(&self, path: &Path) -> Vec<Path> {
+        let by_target = |method| self.by_target.get(&(method, path.target)).copied();
+        let Some(first) = by_target(path.method).or(by_target(Method::Direct)) else {
+            return Vec::from_iter(self.similar_to(path));
+        };
+
+        match self.similar_to(path) {
+            Some(other) if other.server.ip() == path.server.ip() || other.method != first.method => {
+                vec![first, other]
+            }
+            _ => vec![first],
+        }
+    }
+
+    /// Returns a path to any port. A new server probably has the firewall of the others, above all of the same VIP.
+    fn similar_to(&self, path: &Path) -> Option<Path> {
         for method in [path.method, Method::Direct] {
             let same_server = self.by_server.get(&(method, path.server.ip()));
             let same_vip = self.by_vip.get(&(method, path.target.address.ip()));

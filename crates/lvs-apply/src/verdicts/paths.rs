@@ -47,7 +47,7 @@ enum Statement<'a> {
 /// Returns the control paths that the first probes have made necessary.
 pub(crate) fn controls(observed: &Observations, today: &Today) -> BTreeSet<Path> {
     let failed = observed.iter().filter(|(_, observation)| doubtful_failure(observation).is_some());
-    failed.filter_map(|(path, _)| today.control_of(path)).collect()
+    failed.flat_map(|(path, _)| today.controls_of(path)).collect()
 }
 
 /// Evaluates the new paths. `observed` also has the [`controls`], unless their probes could not run.
@@ -126,16 +126,20 @@ impl<'a> Context<'a> {
 
     /// Returns true if a path that works today looks just as broken, or if it should have explained a silence and did not run.
     fn is_unproven(&self, path: &Path, observation: &Observation, finding: &Finding) -> bool {
-        let Some(control) = self.today.control_of(path) else { return false };
-        match self.observed.get(&control) {
+        self.today.controls_of(path).iter().any(|control| match self.observed.get(control) {
             None | Some(Observation::Silent(_)) => matches!(observation, Observation::Silent(_)),
             Some(control) => doubtful_failure(control).is_some_and(|its| its.code == finding.code),
-        }
+        })
     }
 
-    fn is_control_answered(&self, path: &Path) -> bool {
-        let control = self.today.control_of(path).and_then(|control| self.observed.get(&control));
-        matches!(control, Some(Observation::Serves | Observation::ListenerNotTested))
+    fn is_control_answered(&self, new: &ConfiguredPath<'_>) -> bool {
+        let Some(&control) = self.today.controls_of(&new.path).first() else { return false };
+        // A firewall rule may mark a port that no server opens.
+        if new.is_marked && control.target != new.path.target {
+            return false;
+        }
+
+        matches!(self.observed.get(&control), Some(Observation::Serves | Observation::ListenerNotTested))
     }
 
     fn rate_bypass(&self, new: &ConfiguredPath<'_>) -> Level {
@@ -166,7 +170,7 @@ impl<'a> Context<'a> {
         if self.troubled.contains(&path.server.ip()) && !(is_certain && would_be_up) {
             return Level::Note;
         }
-        if would_be_up && self.today.serves_target(path) && (is_certain || self.is_control_answered(path)) {
+        if would_be_up && self.today.serves_target(path) && (is_certain || self.is_control_answered(new)) {
             return Level::Failure;
         }
         // An application may be started later, and a firewall rule may mark more ports than are in use.

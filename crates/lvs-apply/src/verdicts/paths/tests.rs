@@ -90,3 +90,20 @@ fn server_that_is_already_down_is_a_note() {
     }
     assert_eq!(levels(&director, &Silent(finding(VIP_MISSING)), &Serves), [Level::Note, Level::Failure]);
 }
+
+#[test]
+fn controls_have_the_same_port_or_the_same_server() {
+    for (server_of_other_port, expected) in [(2, &["10.0.0.2:80"][..]), (3, &["10.0.0.2:80", "10.0.0.3:443"])]
+    {
+        let mut other = service(111);
+        other.addresses[0].set_port(443);
+        other.servers = vec![server(server_of_other_port)];
+        let mut director = with_server(server(3));
+        director.services.running.push(other.clone());
+        director.services.planned.push(other);
+
+        let (new, today) = new_paths::find(&director, &Marks::new());
+        let controls = today.controls_of(&new[0].path);
+        assert_eq!(Vec::from_iter(controls.iter().map(|path| path.server.to_string())), expected);
+    }
+}
