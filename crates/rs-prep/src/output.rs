@@ -57,7 +57,14 @@ impl Output {
         if self.quiet { Ok(()) } else { self.findings(notes) }
     }
 
-    /// Prints a notice to standard error.
+    /// Prints a notice to standard error, unless `--quiet` is set.
+    pub(crate) fn remark(&self, text: impl Display) {
+        if !self.quiet {
+            print_notice(text);
+        }
+    }
+
+    /// Prints a notice to standard error, even with `--quiet`.
     pub(crate) fn notice(&self, text: impl Display) {
         print_notice(text);
     }

@@ -40,4 +40,7 @@ fn server_that_tcpcheck_has_removed_is_named() {
     let probe = site.master.run("rs-prep probe 10.0.0.100 -p 80");
     assert_eq!(probe.status, 0, "{probe}");
     assert!(probe.stderr.contains("10.0.0.12: not tested") && !probe.stderr.contains("10.0.0.11"), "{probe}");
+
+    let quiet = site.master.run("rs-prep -q probe 10.0.0.100 -p 80");
+    assert_eq!((quiet.status, quiet.stdout.as_str(), quiet.stderr.as_str()), (0, "", ""));
 }

@@ -80,7 +80,7 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
     let marks = rules.as_ref().map_or(&[][..], |rules| &rules.marks);
     if args.config.is_none() && args.real_server.is_empty() && !args.json {
         for rip in removed_servers::find(&table, args.vip, args.port, marks) {
-            out.notice(format_args!(
+            out.remark(format_args!(
                 "{rip}: not tested, because tcpcheck has removed it from the table; run 'tcpcheck explain {rip}', or for \
                  direct routing add --real-server {rip}"
             ));
@@ -96,7 +96,7 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
     let (others, own) = targets::others(&host, servers.targets);
     servers.targets = others;
     for rip in own {
-        out.notice(format_args!(
+        out.remark(format_args!(
             "{rip}: skipped, because this host cannot probe itself; probe from the director, or run here: rs-prep check {}",
             args.vip
         ));
