@@ -24,7 +24,7 @@ use serde::de::DeserializeOwned;
 
 use crate::code::Code;
 use crate::evidence::{CheckStatus, ConfigFinding, Daemons, Evidence, Failure, Observed, Table, VrrpStatus};
-use crate::observe::{connections, layout, network, programs, run_directories, sockets, units};
+use crate::observe::{connections, hash_order, layout, network, programs, run_directories, sockets, units};
 use crate::subprocess::Job;
 
 /// The time limit for all subprocesses, which keeps a run under 5 seconds. Unfinished checks are reported as unknown.
@@ -207,6 +207,7 @@ fn collect_director(
     if is_loaded && (has_services || !ipvs.services().is_empty()) {
         evidence.is_director = true;
         settings = Some(Job::start("ipvsctl", &["settings"]));
+        ipvs.hash_order = observe("server order", deadline, hash_order::read);
         ipvs.earlier_connections = observe("connections", deadline, connections::sample);
     }
     let floating = config.vips().collect();

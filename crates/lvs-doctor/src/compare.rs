@@ -1,5 +1,6 @@
 //! Compares the reports of several directors for differences that would break a failover. Pure.
 
+mod hash_order;
 mod own_problems;
 mod rules;
 
@@ -63,6 +64,7 @@ pub(crate) fn compare(reports: &[Report]) -> Result<Report> {
             }
         }
     }
+    hash_order::compare(&nodes, &mut found);
     if let Some(file) = nodes.iter().find_map(|node| node.state.rules_file.as_ref()) {
         adapt_to_rules(file, &mut found);
     }

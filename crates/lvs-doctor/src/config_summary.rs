@@ -125,8 +125,13 @@ impl ConfigSummary {
 
 impl Service {
     pub(crate) fn is_hashed(&self) -> bool {
-        matches!(self.keywords.get("lb_algo").map(String::as_str), Some("sh" | "mh" | "dh"))
+        self.keywords.get("lb_algo").is_some_and(|scheduler| is_hashing(scheduler))
     }
+}
+
+/// Returns true if a scheduler maps clients to servers by the servers' positions.
+pub(crate) fn is_hashing(scheduler: &str) -> bool {
+    matches!(scheduler, "sh" | "mh" | "dh")
 }
 
 pub(crate) fn key_name(key: &ServiceKey) -> String {

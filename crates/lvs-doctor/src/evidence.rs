@@ -29,6 +29,7 @@ use serde::Deserialize;
 use crate::code::Code;
 use crate::config_summary::ConfigSummary;
 use crate::observe::connections::Entry;
+use crate::observe::hash_order::HashOrder;
 use crate::observe::layout::Layout;
 use crate::observe::network::Network;
 use crate::observe::programs::Privileges;
@@ -364,6 +365,7 @@ pub(crate) struct Ipvs {
     /// True if IPVS is needed, but is neither in the kernel nor among the modules that this host can load.
     pub is_missing: bool,
     pub table: Observed<Table>,
+    pub hash_order: Observed<HashOrder>,
     pub settings: Observed<Vec<Setting<Code>>>,
     /// Samples of the connection table, from before and after the probes.
     pub earlier_connections: Observed<Vec<Entry>>,

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use crate::code::Code;
 use crate::config_summary::ConfigSummary;
+use crate::observe::hash_order::HashOrder;
 pub(crate) use crate::problem::{Problem, Scope, Severity, Subject};
 use crate::ranking;
 use crate::verdict::Service;
@@ -121,6 +122,9 @@ pub(crate) struct Director {
     /// The drained real servers; `None` unless tcpcheck answers.
     pub drained: Option<BTreeSet<String>>,
     pub config: Option<ConfigSummary>,
+    /// Empty in the report of an older release.
+    #[serde(default, skip_serializing_if = "HashOrder::is_empty")]
+    pub hash_order: HashOrder,
     /// The file of `tcpcheck watch --rules`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rules_file: Option<String>,

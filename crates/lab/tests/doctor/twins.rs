@@ -187,3 +187,27 @@ fn reverse_path_filter_is_noted_once_it_drops_clients() {
         cluster.wait_for_service();
     }
 }
+
+#[test]
+fn kernels_that_hash_differently_are_noted_until_the_advice_is_followed() {
+    let cluster = twins();
+    let add_again =
+        |host, server| cluster.sh(host, &format!("tcpcheck drain {server} --now\ntcpcheck resume {server}"));
+    let checksum = |host| cluster.host(host).ok("ipvsctl hash-check");
+    cluster.sh("d1 d2", "ipvsctl -E -t 10.0.0.100:80 -s sh");
+    add_again("d1", "10.0.0.11");
+    add_again("d2", "10.0.0.12");
+    assert_ne!(checksum("d1"), checksum("d2"));
+
+    let found = cluster.compare();
+    assert_eq!(found["notes"][0]["code"], "service-differs", "{found}");
+    let fix = found["notes"][0]["fix"].as_str().unwrap();
+    assert!(fix.starts_with("on d2"), "{fix}");
+
+    for server in fix.split_once("in this order: ").unwrap().1.split(' ') {
+        add_again("d2", server);
+    }
+    assert_eq!(checksum("d1"), checksum("d2"));
+    let repaired = cluster.compare();
+    assert!(!repaired.to_string().contains("service-differs"), "{repaired}");
+}

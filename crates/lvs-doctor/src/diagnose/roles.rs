@@ -39,6 +39,7 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
             states: vrrp::states(evidence),
             drained: daemons.checks.get().and(Some(drained)),
             config: config.model.get().and(Some(config.summary.clone())),
+            hash_order: ipvs.hash_order.get().cloned().unwrap_or_default(),
             rules_file: config.has_rules.then(|| config.file.clone()),
             saved_table: config.saved_table,
             compared: daemons.checks.get().and_then(|status| status.compared.clone()),

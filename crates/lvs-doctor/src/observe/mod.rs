@@ -1,6 +1,7 @@
 //! Reads what the kernel knows about the clients and their path: sockets, IPVS connections, routes and firewall rules.
 
 pub(crate) mod connections;
+pub(crate) mod hash_order;
 pub(crate) mod layout;
 pub(crate) mod network;
 pub(crate) mod programs;
