@@ -145,6 +145,24 @@ fn save_that_would_lose_the_configuration_is_refused() {
 }
 
 #[test]
+fn rules_file_is_replaced_if_damaged_but_not_if_it_is_a_keepalived_conf() {
+    let site = Site::new(&web(&[(1, 1)]));
+    let (_daemon, host) = (site.watch(""), &site.director);
+    let conf = host.ok("ipvsctl export --format keepalived");
+
+    for text in [&conf, &format!("---\n{conf}"), "@a include a.conf\n"] {
+        host.write(FILE, text);
+        assert_refused(host, "ipvsctl save", FILE, "it is a keepalived.conf");
+        assert_eq!(host.run("ipvsctl save").status, 1);
+        assert_eq!(host.read(FILE), text);
+    }
+
+    host.write(FILE, "damaged\n");
+    host.ok("ipvsctl save");
+    assert_eq!(host.read(FILE), web(&[(1, 1)]));
+}
+
+#[test]
 fn save_names_a_line_that_the_daemon_has_skipped() {
     let typo = format!("-a {WEB} -r 10.0.0.2 -g -w one\n");
     let site = Site::new(&(web(&[(1, 1)]) + &typo));

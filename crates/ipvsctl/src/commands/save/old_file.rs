@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use lvs_core::conf::Severity;
+use lvs_core::conf::schema::TOP;
 use lvs_core::ipvs::plan::{Op, Scope, Timeouts, changes};
 use lvs_core::ipvs::table::Table;
 use lvs_core::rule::Names;
@@ -21,11 +22,16 @@ pub(super) enum Refusal {
     EmptyTable,
     #[error("it is not a saved table; name another file, or delete it first")]
     OtherFormat,
+    #[error(
+        "it is a keepalived.conf, not a saved table; name another file, and give tcpcheck this one with --config"
+    )]
+    KeepalivedConf,
 }
 
 /// The contents of the file before the save. A missing file counts as empty.
 pub(super) struct OldFile {
     format: InputFormat,
+    is_keepalived_conf: bool,
     parsed: TableFile,
     /// The lines that are a comment, or end with one.
     commented_lines: Vec<String>,
@@ -36,14 +42,18 @@ impl OldFile {
         let commented = text.lines().filter(|line| words(line).any(is_comment));
         Self {
             format: detect_format(text),
+            is_keepalived_conf: text.lines().any(starts_with_keyword),
             parsed: TableFile::parse("", text, names),
             commented_lines: commented.map(str::to_owned).collect(),
         }
     }
 
-    /// Fails if replacing the file with `table` is probably a mistake. The host's own rules file may have any
-    /// format, so that a save repairs a damaged one.
+    /// Fails if replacing the file with `table` is probably a mistake. The host's own rules file may be
+    /// anything but a keepalived.conf, so that a save repairs a damaged one.
     pub(super) fn check_replacement(&self, table: &Table, is_rules_file: bool) -> Result<(), Refusal> {
+        if self.is_keepalived_conf {
+            return Err(Refusal::KeepalivedConf);
+        }
         if self.format == InputFormat::Keepalived && !is_rules_file {
             return Err(Refusal::OtherFormat);
         }
@@ -138,4 +148,11 @@ impl OldFile {
         }
         lines
     }
+}
+
+/// Returns true if a line begins with a top-level keyword of keepalived.conf, perhaps after an `@` condition.
+fn starts_with_keyword(line: &str) -> bool {
+    let mut words = line.split([' ', '\t', '{']);
+    let first = words.find(|word| !word.is_empty() && !word.starts_with('@'));
+    first.is_some_and(|word| TOP.find(word).is_some() || word.starts_with("include"))
 }
