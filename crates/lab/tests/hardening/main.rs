@@ -1,5 +1,6 @@
 //! The commands run as root on a host that has other users, and they must survive any input.
 
+mod inotify;
 mod limits;
 mod modes;
 mod paths;

@@ -6,6 +6,7 @@ pub mod cli;
 pub mod config;
 pub mod daemon;
 pub mod firewall;
+pub mod inotify;
 pub mod loaded_config;
 pub mod notify;
 pub mod ownership;

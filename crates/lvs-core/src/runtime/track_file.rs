@@ -7,11 +7,13 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use nix::errno::Errno;
 use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify, InotifyEvent, WatchDescriptor};
 
 use crate::compatibility::Compatibility;
 use crate::conf::decode;
 use crate::conf::model::TrackFile;
+use crate::runtime::inotify::warn_of_polling;
 use crate::runtime::scripts::security::MAX_LINKS;
 use crate::sys::file::{self, Open};
 use crate::sys::process::privileged_launcher;
@@ -72,9 +74,7 @@ impl TrackedFiles {
             let created =
                 Inotify::init(InitFlags::IN_CLOEXEC | InitFlags::IN_NONBLOCK).map_err(io::Error::from);
             let created = created.and_then(|i| watch(i.as_fd()).map(|()| i));
-            self.inotify = created
-                .map_err(|e| log::error!("cannot use inotify, polling tracked files once a second: {e}"))
-                .ok();
+            self.inotify = created.inspect_err(warn_of_polling).ok();
         }
         let known: Vec<String> = self.entries.iter().map(|e| e.name.clone()).collect();
         for f in files.iter().filter(|f| !known.contains(&f.name)) {
@@ -100,6 +100,10 @@ impl TrackedFiles {
         for (directory, name) in paths.iter().filter_map(|path| path.parent().zip(path.file_name())) {
             match self.inotify.as_ref().map(|i| i.add_watch(directory, flags)) {
                 Some(Ok(wd)) => _ = self.directories.entry(wd).or_default().insert(name.to_owned()),
+                Some(Err(e @ Errno::ENOSPC)) => {
+                    warn_of_polling(&e.into());
+                    is_complete = false;
+                }
                 _ => is_complete = false,
             }
         }

@@ -43,7 +43,7 @@ pub enum DaemonEvent<C> {
     Read,
     /// Loading the configuration has finished or failed. The daemon must report the outcome to [`DaemonRuntime::reloaded`].
     Config(Result<C, String>),
-    /// A file in a watched directory was deleted. The control socket has already been restored.
+    /// A file in a watched directory may have been deleted. The control socket has already been restored.
     Deleted,
 }
 
@@ -134,10 +134,9 @@ impl<C: Send + 'static> DaemonRuntime<C> {
         format_reload: fn(&Result<String, String>) -> Vec<u8>,
         now: Time,
     ) -> io::Result<Self> {
-        let (poll, signals, deletion_watch) = (Poll::new()?, Signals::take()?, DeletionWatch::new()?);
-        for part in
-            [signals.as_fd(), deletion_watch.as_fd()].into_iter().chain(control.iter().map(AsFd::as_fd))
-        {
+        let (poll, signals) = (Poll::new()?, Signals::take()?);
+        let deletion_watch = DeletionWatch::new(&poll, now)?;
+        for part in [signals.as_fd()].into_iter().chain(control.iter().map(AsFd::as_fd)) {
             poll.add(part, 0, Interest::Read)?;
         }
         let mut runtime = Self {
@@ -178,7 +177,7 @@ impl<C: Send + 'static> DaemonRuntime<C> {
     /// Returns the time at which [`Self::next`] must be called even if no descriptor is ready.
     pub fn deadline(&self) -> Option<Time> {
         let metrics = self.metrics.as_ref().and_then(MetricsServer::deadline);
-        earliest([self.systemd.deadline(), metrics, self.reload.deadline()])
+        earliest([self.systemd.deadline(), metrics, self.reload.deadline(), self.deletion_watch.deadline()])
     }
 
     /// Returns the next pending event, if any. Also sends systemd's watchdog ping when it is due.
@@ -208,7 +207,7 @@ impl<C: Send + 'static> DaemonRuntime<C> {
         if self.metrics.as_mut().is_some_and(|server| server.needs_text(now)) {
             return Some(DaemonEvent::Metrics);
         }
-        if self.deletion_watch.take_deletions() {
+        if self.deletion_watch.take_deletions(now) {
             self.restore_socket();
             return Some(DaemonEvent::Deleted);
         }

@@ -10,6 +10,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
+use lvs_core::runtime::inotify::warn_of_polling;
 use lvs_core::runtime::ownership::table_owner;
 use lvs_core::sys::clock;
 use lvs_core::sys::file;
@@ -41,8 +42,10 @@ pub struct Follower {
 #[derive(Default)]
 pub(super) struct HealthCheckMonitor {
     followers: Vec<Follower>,
-    /// The inotify handle and the path of tcpcheck's VIP status file. Created once an instance uses `--follow-checks`.
-    open: Option<(Inotify, PathBuf)>,
+    /// The path of tcpcheck's VIP status file. Set once an instance uses `--follow-checks`.
+    status_file: Option<PathBuf>,
+    /// Watches that file's directory, because tcpcheck replaces the file. Without it, the file is polled.
+    inotify: Option<Inotify>,
     setup: Setup,
     report: CheckReport,
     table: TableProbe,
@@ -61,10 +64,13 @@ impl HealthCheckMonitor {
     ) {
         self.followers = followers.to_vec();
         self.setup = setup;
-        let is_start = self.open.is_none();
+        let is_start = self.status_file.is_none();
         if !followers.is_empty() && is_start {
-            match open().and_then(|open| watch(open.0.as_fd()).map(|()| open)) {
-                Ok(open) => self.open = Some(open),
+            match run_dir::prepare(run_dir::LVS.path()).and_then(|()| table_owner::served_file()) {
+                Ok(path) => {
+                    self.status_file = Some(path);
+                    self.inotify = open_inotify(watch).inspect_err(warn_of_polling).ok();
+                }
                 Err(e) => log::error!(
                     "--follow-checks: {}: {e}: health checks will not affect priorities",
                     run_dir::LVS.path().display()
@@ -72,7 +78,8 @@ impl HealthCheckMonitor {
             }
         }
         self.read();
-        if self.open.is_none() || followers.is_empty() {
+        self.warn_if_stale();
+        if self.status_file.is_none() || followers.is_empty() {
             (self.table, self.next_poll) = (TableProbe::default(), None);
         } else if is_start {
             self.table = TableProbe::at_start();
@@ -94,6 +101,9 @@ impl HealthCheckMonitor {
             return;
         }
         if has_new_report {
+            self.read();
+            self.warn_if_stale();
+        } else if self.inotify.is_none() {
             self.read();
         }
         if is_due || self.table.state == KernelTable::Empty {
@@ -138,36 +148,45 @@ impl HealthCheckMonitor {
     }
 
     /// Reads the pending inotify events, and returns true if a VIP status file may have changed.
-    fn take_file_events(&self) -> bool {
-        let mut changed = false;
-        while let Some(Ok(events)) = self.open.as_ref().map(|(inotify, _)| inotify.read_events()) {
+    fn take_file_events(&mut self) -> bool {
+        let (Some(inotify), Some(path)) = (&self.inotify, &self.status_file) else { return false };
+
+        let mut has_changed = false;
+        let mut is_directory_deleted = false;
+        while let Ok(events) = inotify.read_events() {
             if events.is_empty() {
                 break;
             }
-            // The directory was deleted.
-            if events.iter().any(|e| e.mask.contains(AddWatchFlags::IN_IGNORED)) {
-                let again = self.open.as_ref().map_or(Ok(()), |(inotify, _)| watch_directory(inotify));
-                again.unwrap_or_else(|e| {
-                    log::error!("--follow-checks: {}: {e}", run_dir::LVS.path().display());
-                });
-                changed = true;
+            for event in events {
+                is_directory_deleted |= event.mask.contains(AddWatchFlags::IN_IGNORED);
+                has_changed |= event.mask.contains(AddWatchFlags::IN_Q_OVERFLOW);
+                has_changed |= event.name.is_some_and(|name| is_served_file(path, &name));
             }
-            let is_ours =
-                |name: &OsStr| self.open.as_ref().is_some_and(|(_, path)| is_served_file(path, name));
-            changed |= events.iter().any(|e| {
-                e.name.as_deref().is_some_and(is_ours) || e.mask.contains(AddWatchFlags::IN_Q_OVERFLOW)
-            });
         }
-        changed
+
+        if is_directory_deleted {
+            if let Err(e) = run_dir::prepare(run_dir::LVS.path()) {
+                log::error!("--follow-checks: {}: {e}", run_dir::LVS.path().display());
+            } else if let Err(e) = watch_directory(inotify) {
+                warn_of_polling(&e);
+                self.inotify = None;
+            }
+        }
+        has_changed || is_directory_deleted
     }
 
     fn read(&mut self) {
-        let Some((_, path)) = &self.open else { return };
+        let Some(path) = &self.status_file else { return };
         let files = served_files(path);
         let texts: String =
             files.iter().filter_map(|path| String::from_utf8(file::read_state(path).ok()?).ok()).collect();
         self.report.vips = VipReport::parse(&texts);
-        let old = files.iter().filter_map(|file| age(file)).max().filter(|age| *age > MAX_FILE_AGE);
+    }
+
+    fn warn_if_stale(&self) {
+        let Some(path) = &self.status_file else { return };
+        let old =
+            served_files(path).iter().filter_map(|file| age(file)).max().filter(|age| *age > MAX_FILE_AGE);
         if let Some(age) = old.filter(|_| !self.followers.is_empty()) {
             log::warn!(
                 "--follow-checks: tcpcheck's results are {} s old and may be stale: is 'tcpcheck watch --ipvs' running?",
@@ -206,16 +225,14 @@ fn is_served_file(first: &Path, name: &OsStr) -> bool {
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(b"."))
 }
 
-/// Returns an inotify handle and the path of tcpcheck's VIP status file. The handle watches the directory, because
-/// tcpcheck replaces the file on each update.
-fn open() -> io::Result<(Inotify, PathBuf)> {
+fn open_inotify(register: impl Fn(BorrowedFd<'_>) -> io::Result<()>) -> io::Result<Inotify> {
     let inotify = Inotify::init(InitFlags::IN_CLOEXEC | InitFlags::IN_NONBLOCK)?;
     watch_directory(&inotify)?;
-    Ok((inotify, table_owner::served_file()?))
+    register(inotify.as_fd())?;
+    Ok(inotify)
 }
 
 fn watch_directory(inotify: &Inotify) -> io::Result<()> {
-    run_dir::prepare(run_dir::LVS.path())?;
     inotify.add_watch(run_dir::LVS.path(), AddWatchFlags::IN_MOVED_TO | AddWatchFlags::IN_DELETE)?;
     Ok(())
 }
