@@ -18,11 +18,11 @@ use lvs_core::sys::clock;
 use lvs_core::sys::poll::Poll;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::time::Time;
+use lvs_protocol::doctor::Code;
 use lvs_protocol::options_file;
 use lvs_protocol::vrrpd::SyncState;
 use serde::de::DeserializeOwned;
 
-use crate::code::Code;
 use crate::evidence::{CheckStatus, ConfigFinding, Daemons, Evidence, Failure, Observed, Table, VrrpStatus};
 use crate::observe::{connections, hash_order, layout, network, programs, run_directories, sockets, units};
 use crate::subprocess::Job;

@@ -69,7 +69,7 @@ pub(crate) fn compare(reports: &[Report]) -> Result<Report> {
         adapt_to_rules(file, &mut found);
     }
     own_problems::add(reports, &mut found);
-    Ok(Report::new(nodes.iter().map(|node| node.host).collect::<Vec<_>>().join(", "), found))
+    Ok(found.into_report(nodes.iter().map(|node| node.host).collect::<Vec<_>>().join(", ")))
 }
 
 /// Replaces the fixes that edit keepalived.conf, for directors that have a rules file.

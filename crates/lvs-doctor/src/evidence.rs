@@ -14,6 +14,7 @@ use lvs_core::runtime::notify::NotifyFailure;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_protocol::checksums::Checksum;
 use lvs_protocol::config_source::ConfigSource;
+use lvs_protocol::doctor::{Code, Subject};
 use lvs_protocol::findings::{Setting, Severity};
 use lvs_protocol::marks::may_set;
 use lvs_protocol::options_file;
@@ -26,7 +27,6 @@ pub(crate) use lvs_protocol::vrrpd::Report as VrrpStatus;
 use lvs_protocol::vrrpd::{Router, State};
 use serde::Deserialize;
 
-use crate::code::Code;
 use crate::config_summary::ConfigSummary;
 use crate::observe::connections::Entry;
 use crate::observe::hash_order::HashOrder;
@@ -36,7 +36,6 @@ use crate::observe::programs::Privileges;
 use crate::observe::requests::Answer;
 use crate::observe::sockets::Sockets;
 use crate::observe::units::Units;
-use crate::problem::Subject;
 
 /// Everything that is known about this host.
 #[derive(Debug, Default)]

@@ -4,7 +4,6 @@
 //! from the kernel about the clients. `diagnose` and `compare` are pure functions that turn it into a `report`, and `output_formats` formats the report.
 
 mod cli;
-mod code;
 mod collect;
 mod compare;
 mod config_summary;
@@ -13,10 +12,8 @@ mod evidence;
 mod floating;
 mod observe;
 mod output_formats;
-mod problem;
 mod ranking;
 mod report;
 mod subprocess;
-mod verdict;
 
 pub use cli::main;

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lvs_core::prometheus::{Kind, Labels, Metrics};
 use lvs_core::text::{plain, pluralize};
+use lvs_protocol::doctor::Verdict;
 
 use crate::report::{Code, Problem, Report, Severity, Status, Survival};
-use crate::verdict::Verdict;
 
 /// The maximum number of problems in the text output, so that it fits on one screen. The JSON output has all of them.
 const MAX_PROBLEMS: usize = 5;

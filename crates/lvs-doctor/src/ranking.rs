@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::code::Code::{self, *};
-use crate::problem::{Problem, Severity};
+use lvs_protocol::doctor::Code::{self, *};
+use lvs_protocol::doctor::{Problem, Severity};
 
 /// Symptoms and their possible causes. A cause is raised to the severity of its symptom, so a pair comes before those
 /// that explain its causes.

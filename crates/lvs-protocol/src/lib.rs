@@ -11,6 +11,7 @@ mod string_enum;
 pub mod checksums;
 pub mod config_source;
 mod daemon_units;
+pub mod doctor;
 pub mod findings;
 pub mod help;
 pub mod kubernetes;

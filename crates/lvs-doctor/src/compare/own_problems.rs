@@ -1,9 +1,10 @@
 //! Passes on the problems that the directors have found by themselves, if they affect the clients or a failover.
 
+use lvs_protocol::doctor::Verdict;
+
 use super::{DIAGNOSE_EACH, USE_UNICAST};
 use crate::report::Severity::{Critical, Hint, Warning};
 use crate::report::{Code, Problem, Problems, Report, Subject};
-use crate::verdict::Verdict;
 
 /// The problems of the whole cluster that a comparison of the reports does not show.
 const SHARED_PROBLEMS: [Code; 6] = [

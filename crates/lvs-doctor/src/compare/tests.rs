@@ -143,7 +143,7 @@ fn backup_does_not_repeat_the_problem_of_a_failing_master() {
         found.add(Critical, Code::NoListener, "VI", cause, "");
         Report { problems: found.0, ..report }
     };
-    let services = vec![crate::verdict::Service::failing(&"10.0.0.100", "")];
+    let services = vec![lvs_protocol::doctor::Service::failing(&"10.0.0.100", "")];
     let master = Report { services, ..with(report(1, CONFIG, "MASTER"), "nothing listens") };
     let problems = compare(&[with(report(2, CONFIG, "BACKUP"), "it refuses"), master]).unwrap().problems;
     assert_eq!(Vec::from_iter(problems.iter().map(|problem| &problem.cause)), ["d1: nothing listens"]);
@@ -216,8 +216,8 @@ fn first_problem_is_the_start_of_a_chain_of_causes() {
     found.add(Critical, Code::NoListener, "10.0.0.100", "nothing listens", "");
     found.add(Warning, Code::TrackerFailed, "VI", "the script fails", "");
     found.add(Warning, Code::ShellSyntax, "web", "no shell runs it", "");
-    let problems = Report::new(String::new(), found).problems;
-    let services = vec![crate::verdict::Service::failing(&"10.0.0.100", "")];
+    let problems = found.into_report(String::new()).problems;
+    let services = vec![lvs_protocol::doctor::Service::failing(&"10.0.0.100", "")];
     let master = Report { problems, services, ..report(1, CONFIG, "MASTER") };
     let text = crate::output_formats::text(&compare(&[master, report(2, CONFIG, "BACKUP")]).unwrap());
     assert!(text.contains("1 problem") && text.contains("d1: no shell runs it"), "{text}");

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use lvs_core::shell::word;
 use lvs_core::text::pluralize;
+use lvs_protocol::doctor::{Service, Verdict};
 use lvs_protocol::findings;
 
 use super::host::loopback_role::{self, Role};
@@ -17,7 +18,6 @@ use crate::evidence::{Configuration, Daemons, Evidence, Ipvs, Observed};
 use crate::observe::network::Network;
 use crate::report::Severity::{self, Critical, Warning};
 use crate::report::{Code, Director, Problems, Report};
-use crate::verdict::{Service, Verdict};
 
 /// Builds this host's report from the collected data. A VRRP instance that an administrator has released counts as
 /// planned maintenance for up to `max_release`.
@@ -68,7 +68,7 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
     next_boot::mark_temporary_fixes(&mut found);
     let [planned_failover, crash] = [connection_sync::planned_failover(evidence), crash]
         .map(|survival| Some(connection_sync::unless_in_doubt(survival?, evidence, &found)));
-    Report { roles, director, services, planned_failover, crash, ..Report::new(evidence.host.clone(), found) }
+    Report { roles, director, services, planned_failover, crash, ..found.into_report(evidence.host.clone()) }
 }
 
 fn diagnose_director(evidence: &Evidence, max_release: Duration, found: &mut Problems) -> Vec<Service> {

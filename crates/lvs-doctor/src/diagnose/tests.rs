@@ -5,6 +5,7 @@ use lvs_core::conf::{Env, NoFiles, parse};
 use lvs_core::ipvs::table::Protocol;
 use lvs_core::runtime::firewall::Ruleset;
 use lvs_core::sys::rtnl::Link;
+use lvs_protocol::doctor::Verdict::{self, Failing, NotTested, Served};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, from_value, json};
 
@@ -19,7 +20,6 @@ use crate::observe::requests::Answer;
 use crate::observe::sockets::{Connection, Listener, Progress, Sockets};
 use crate::output_formats;
 use crate::report::{Code, Status};
-use crate::verdict::Verdict::{self, Failing, NotTested, Served};
 
 mod advice;
 mod causes;

@@ -10,6 +10,7 @@ use std::net::IpAddr;
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::Instance;
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
+use lvs_protocol::doctor::Service;
 use lvs_protocol::vrrpd::Tracker;
 
 use super::client_path::{self, FirstPacket, client_test};
@@ -22,7 +23,6 @@ use crate::observe::requests::Answer::{self, Accepted, Refused, Silent};
 use crate::observe::sockets::{Listener, Progress, Sockets};
 use crate::report::Severity::{Critical, Note};
 use crate::report::{Code, Problems};
-use crate::verdict::Service;
 
 /// A port scan does not explain this many unfinished connections from one address.
 const MIN_ATTEMPTS: usize = 3;

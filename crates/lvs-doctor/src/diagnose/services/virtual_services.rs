@@ -10,6 +10,7 @@ use lvs_core::ipvs::sysctl_advice::EXPIRE_NODEST_CONN_RULE;
 use lvs_core::ipvs::table::Protocol;
 use lvs_core::runtime::firewall::{Action, Translation};
 use lvs_core::shell::word;
+use lvs_protocol::doctor::Service;
 use lvs_protocol::rs_prep::PortState;
 use lvs_protocol::sysctl_command::set_permanently;
 use lvs_protocol::vrrpd::State;
@@ -23,7 +24,6 @@ use crate::observe::connections::Entry;
 use crate::observe::requests::Answer;
 use crate::report::Severity::{self, Critical, Note, Warning};
 use crate::report::{Code, Problems, Scope, Subject};
-use crate::verdict::Service;
 
 /// Each service is compared with every sampled connection and every problem.
 const MAX_SERVICES: usize = 500;

@@ -6,12 +6,12 @@ use std::net::{IpAddr, SocketAddr};
 use lvs_core::addr::Endpoint;
 use serde::{Deserialize, Serialize};
 
-use crate::code::Code;
+use super::Code;
 
 /// The severity of a problem. The variants are ordered worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Severity {
+pub enum Severity {
     /// Clients fail now.
     Critical,
     /// Redundancy or capacity is reduced, or clients will fail later.
@@ -24,24 +24,33 @@ pub(crate) enum Severity {
     Hint,
 }
 
+/// A problem, a note, or a check that could not run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Problem {
+pub struct Problem {
+    /// The kind of problem.
     pub code: Code,
+    /// How serious it is.
     pub severity: Severity,
+    /// What it is about.
     pub subject: Subject,
+    /// What was observed.
     pub cause: String,
+    /// What it means for clients.
     pub effect: String,
+    /// The command or edit that repairs it.
     pub fix: String,
     /// The code of the problem that explains this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub symptom_of: Option<Code>,
+    /// The affected services, if the subject is a real server.
     #[serde(skip)]
     pub scope: Scope,
 }
 
 /// Which of a real server's services its problem affects.
 #[derive(Clone, Debug, Default)]
-pub(crate) enum Scope {
+pub enum Scope {
+    /// Every service.
     #[default]
     All,
     /// Those on this VIP.
@@ -53,7 +62,7 @@ pub(crate) enum Scope {
 /// What a problem is about. In JSON it is a string.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(untagged)]
-pub(crate) enum Subject {
+pub enum Subject {
     /// A VIP or a host.
     Address(IpAddr),
     /// A TCP service or a real server.
@@ -63,7 +72,8 @@ pub(crate) enum Subject {
 }
 
 impl Subject {
-    pub(crate) fn of(subject: impl fmt::Display) -> Self {
+    /// Parses the text of `subject` as an address or endpoint, or else keeps it as a name.
+    pub fn of(subject: impl fmt::Display) -> Self {
         let text = subject.to_string();
         match (text.parse(), text.parse()) {
             (Ok(addr), _) => Self::Address(addr),
@@ -73,7 +83,7 @@ impl Subject {
     }
 
     /// Returns true if this is the real server `server`, whose port is 0 in a service for all ports or for a firewall mark.
-    pub(crate) fn is_server(&self, server: Endpoint) -> bool {
+    pub fn is_server(&self, server: Endpoint) -> bool {
         match self {
             Self::Address(addr) => *addr == server.addr,
             Self::Endpoint(at) => at.ip() == server.addr && [0, at.port()].contains(&server.port),

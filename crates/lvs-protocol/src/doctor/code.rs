@@ -12,7 +12,8 @@ macro_rules! codes {
         /// The stable name of a kind of problem. Within one severity, problems are listed in this order.
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         #[serde(rename_all = "kebab-case")]
-        pub(crate) enum Code {
+        #[allow(missing_docs, reason = "lvs-doctor(8) explains the codes")]
+        pub enum Code {
             $($($(#[serde(rename = $name)])? $code,)+)+
             /// A code of another program or release, which is only passed on.
             #[serde(untagged)]
@@ -20,7 +21,8 @@ macro_rules! codes {
         }
 
         impl Code {
-            pub(crate) fn effect(&self) -> &'static str {
+            /// Returns what a problem of this kind means for clients.
+            pub fn effect(&self) -> &'static str {
                 match self {
                     $($(Self::$code)|+ => $effect,)+
                     Self::Other(_) => UNSPECIFIC_EFFECT,

@@ -4,19 +4,24 @@ use serde::{Deserialize, Serialize};
 
 const ON_STANDBY: &str = "another director has the VIP";
 
+/// Whether the clients of a service are served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Verdict {
+pub enum Verdict {
+    /// A client or a probe was served.
     Served,
     /// Some or all clients fail. The report has a problem that says why.
     Failing,
+    /// There is no evidence either way.
     NotTested,
 }
 
 /// A virtual service, a floating IP, or one port of a floating IP.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Service {
+pub struct Service {
+    /// The name of the service, or the address of the floating IP.
     pub name: String,
+    /// Whether its clients are served.
     pub verdict: Verdict,
     /// The evidence for the verdict, or why there is none.
     pub reason: String,
@@ -33,7 +38,8 @@ pub(crate) struct Service {
 }
 
 impl Service {
-    pub(crate) fn served(name: &impl ToString, evidence: &str) -> Self {
+    /// Returns the verdict for a service that was seen working.
+    pub fn served(name: &impl ToString, evidence: &str) -> Self {
         Self {
             name: name.to_string(),
             verdict: Verdict::Served,
@@ -46,30 +52,33 @@ impl Service {
     }
 
     /// Returns the verdict for a service with a real client. `when` completes the sentence.
-    pub(crate) fn served_client(name: &str, has_distant_client: bool, when: &str) -> Self {
+    pub fn served_client(name: &str, has_distant_client: bool, when: &str) -> Self {
         let origin = if has_distant_client { "another network" } else { "this host's own network" };
         Self { has_distant_client, ..Self::served(&name, &format!("a client from {origin} {when}")) }
     }
 
-    pub(crate) fn failing(name: &impl ToString, evidence: &str) -> Self {
+    /// Returns the verdict for a service whose clients fail.
+    pub fn failing(name: &impl ToString, evidence: &str) -> Self {
         Self { verdict: Verdict::Failing, ..Self::served(name, evidence) }
     }
 
-    pub(crate) fn not_tested(name: &impl ToString, reason: &str, test: &str) -> Self {
+    /// Returns the verdict for a service without evidence, which the command `test` would provide.
+    pub fn not_tested(name: &impl ToString, reason: &str, test: &str) -> Self {
         Self { verdict: Verdict::NotTested, test: Some(test.to_owned()), ..Self::served(name, reason) }
     }
 
     /// Returns the verdict of a host that does not have the VIP and has no evidence.
-    pub(crate) fn on_standby(name: &impl ToString) -> Self {
+    pub fn on_standby(name: &impl ToString) -> Self {
         Self::not_tested(name, ON_STANDBY, "on the master: lvs-doctor").elsewhere()
     }
 
-    pub(crate) fn is_on_standby(&self) -> bool {
+    /// Returns true for a result of [`Self::on_standby`].
+    pub fn is_on_standby(&self) -> bool {
         self.reason == ON_STANDBY
     }
 
     /// Marks the VIP as another director's.
-    pub(crate) fn elsewhere(self) -> Self {
+    pub fn elsewhere(self) -> Self {
         Self { held_here: false, ..self }
     }
 }
