@@ -78,6 +78,18 @@ impl Scheduler {
         Self::named(name).map_or(GENERAL, |scheduler| scheduler.flags)
     }
 
+    /// Returns true if the scheduler `name` needs its fallback flag for a real server of weight 0, because it
+    /// would otherwise refuse the clients that hash to that server.
+    ///
+    /// `sh` gives every server a share of the clients. `mh` gives none to a server that never had a weight.
+    pub fn needs_fallback(name: &str, had_weight: bool) -> bool {
+        match Self::named(name).and_then(|scheduler| scheduler.hashing) {
+            Some(Hashing::Plain) => true,
+            Some(Hashing::Consistent) => had_weight,
+            None => false,
+        }
+    }
+
     /// Looks up a flag by name among the flags of all schedulers.
     pub fn flag(name: &str) -> Option<ServiceFlags> {
         let index = |names: &[&str; 3]| names.iter().position(|n| *n == name);

@@ -219,8 +219,12 @@ impl Warnings<'_> {
         let watched = self.located.watched.contains(&key);
         let inhibited = self.located.inhibited.get(&key).into_iter().flatten().copied();
         let zero = entry.servers.iter().filter(|(_, s)| s.weight == 0).map(|(e, _)| *e);
+        // A file does not show the earlier weights of a server.
+        let had_weight = true;
+        let lacks_fallback =
+            Scheduler::needs_fallback(&s.scheduler, had_weight) && !s.flags.has(ServiceFlags::SCHED_1);
         let refusing: Vec<Endpoint> =
-            if s.flags.has(ServiceFlags::SCHED_1) { Vec::new() } else { zero.chain(inhibited).collect() };
+            if lacks_fallback { zero.chain(inhibited).collect() } else { Vec::new() };
         for endpoint in refusing {
             let text = format!(
                 "at weight 0 its clients are refused: scheduler {0} goes on sending them there",

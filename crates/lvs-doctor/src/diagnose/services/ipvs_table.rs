@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
 use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::scheduler::Scheduler;
 use lvs_core::shell::word;
 
 use super::health_checks;
@@ -128,18 +129,22 @@ fn single_server(evidence: &Evidence, service: &TableService, server: Endpoint, 
     found.add(Note, Code::Persistence, name, &cause, &fix);
 }
 
-/// Reports a hashing scheduler that still selects a real server of weight 0. It gives no share to one that never had a weight.
+/// Reports a hashing scheduler that still selects a real server of weight 0.
 fn missing_fallback(evidence: &Evidence, name: &str, service: &TableService, found: &mut Problems) {
-    let Some(idle) = service.servers.iter().find(|s| s.weight == 0 && s.stats.connections > 0) else {
+    let idle = service.servers.iter().filter(|server| server.weight == 0);
+    let Some(idle) = idle.max_by_key(|server| server.stats.connections) else { return };
+    let had_clients = idle.stats.connections > 0;
+    if service.scheduler_flags[0] || !Scheduler::needs_fallback(&service.scheduler, had_clients) {
         return;
-    };
-    if ["sh", "mh"].contains(&service.scheduler.as_str()) && !service.scheduler_flags[0] {
-        let (server, flag) = (idle.endpoint(), format!("{}-fallback", service.scheduler));
-        let cause = format!("without {flag}, {name} refuses the clients that hash to {server} at weight 0");
-        let change = format!("add {flag} to this service");
-        let fix = fixes::edit_service(evidence, &change, &format!("add -b {flag}"));
-        found.add(Critical, Code::NoFallback, name, &cause, &fix);
     }
+
+    let (server, flag) = (idle.endpoint(), format!("{}-fallback", service.scheduler));
+    let cause = format!("without {flag}, {name} refuses the clients that hash to {server} at weight 0");
+    let change = format!("add {flag} to this service");
+    let fix = fixes::edit_service(evidence, &change, &format!("add -b {flag}"));
+    // A site with few clients may have none that hashes to this server.
+    let severity = if had_clients { Critical } else { Note };
+    found.add(severity, Code::NoFallback, name, &cause, &fix);
 }
 
 /// Reports what keeps services out of the table on this host.
