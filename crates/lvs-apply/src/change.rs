@@ -101,6 +101,8 @@ fn describe_service(name: &str, servers: usize) -> String {
 
 fn describe_difference(difference: &Difference) -> (Kind, String) {
     let text = match difference {
+        Difference::AddedSync => return (Kind::Added, "connection sync".to_owned()),
+        Difference::RemovedSync => return (Kind::Removed, "connection sync".to_owned()),
         Difference::AddedInstance(name) => return (Kind::Added, format!("instance {name}")),
         Difference::RemovedInstance(name) => return (Kind::Removed, format!("instance {name}")),
         Difference::Named { subject, setting, old, new } => format!("{subject}: {setting} {old} to {new}"),

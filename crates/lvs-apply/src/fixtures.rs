@@ -22,6 +22,8 @@ pub(crate) fn server(last: u8) -> Server {
         is_drained: false,
         is_kept: false,
         has_timeouts: false,
+        has_just_failed: false,
+        connections: 0,
         health: Health::Passes,
         checks: vec![Check {
             what: format!("connect to {address}"),
@@ -42,6 +44,7 @@ pub(crate) fn service(last: u8) -> Service {
         is_tcp: true,
         protocol: Transport::Tcp,
         marks: Vec::new(),
+        scheduler: "rr".to_owned(),
         lacks_fallback: false,
         sorry_server: None,
         servers,

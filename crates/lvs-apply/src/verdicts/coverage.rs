@@ -82,6 +82,11 @@ impl Coverage {
             Difference::Other(subject) | Difference::NotCompared(subject) => {
                 self.leave_untested(&format!("other settings of {subject}"));
             }
+            Difference::AddedSync => self.leave_untested("the connection sync"),
+            Difference::RemovedSync => {
+                let message = "without the connection sync, open connections can break if the master crashes";
+                self.verdicts.push(Code::Removal.note(message.to_owned()));
+            }
             Difference::AddedInstance(name) => {
                 self.leave_untested(&format!("the election of instance {name}"));
             }

@@ -24,6 +24,10 @@ pub enum Difference {
     Other(String),
     /// This daemon is too old to report all of its settings.
     NotCompared(String),
+    /// The connection sync is switched on.
+    AddedSync,
+    /// The connection sync is switched off.
+    RemovedSync,
     /// This VRRP instance is new.
     AddedInstance(String),
     /// This VRRP instance is gone.

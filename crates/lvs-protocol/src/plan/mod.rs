@@ -36,6 +36,8 @@ pub struct Plan<T> {
     pub new_warnings: BTreeSet<String>,
     /// What differs apart from the two lists.
     pub differences: Vec<Difference>,
+    /// The instances whose trackers or interfaces are not known to be unchanged.
+    pub changed_trackers: BTreeSet<String>,
     /// The errors with which a reload would fail, although the files can be read.
     pub rejections: Vec<String>,
     /// The reasons why the daemon could not run a new script.
@@ -76,6 +78,7 @@ impl<T> Default for Plan<T> {
             warnings: Vec::new(),
             new_warnings: BTreeSet::new(),
             differences: Vec::new(),
+            changed_trackers: BTreeSet::new(),
             rejections: Vec::new(),
             unusable_scripts: BTreeSet::new(),
             unsaved_edits: None,

@@ -1,6 +1,6 @@
 //! The virtual servers of a plan, with the health of their real servers.
 //!
-//! A plan requests them only from a daemon of its own release, so new fields need no defaults.
+//! A plan requests them only from a daemon of its own version.
 
 use std::net::SocketAddr;
 
@@ -34,6 +34,9 @@ pub struct Service {
     pub protocol: Transport,
     /// Its firewall marks.
     pub marks: Vec<Mark>,
+    /// The name of its scheduler.
+    #[serde(default)]
+    pub scheduler: String,
     /// True if its scheduler refuses the clients of a server whose weight has dropped to 0.
     pub lacks_fallback: bool,
     /// Its sorry server.
@@ -59,6 +62,12 @@ pub struct Server {
     pub is_kept: bool,
     /// True if one of its running checks has timed out lately.
     pub has_timeouts: bool,
+    /// True if it is down, and went down lately.
+    #[serde(default)]
+    pub has_just_failed: bool,
+    /// Its established connections. Only the running servers of a plan with changes have this count.
+    #[serde(default)]
+    pub connections: u32,
     /// The combined result of its checks.
     pub health: Health,
     /// Its checks, ordered by digest.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use lvs_core::addr::Family;
 use lvs_core::conf::Config;
 use lvs_core::desired;
+use lvs_core::ipvs::scheduler::Scheduler;
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceFlags, ServiceKey};
 use lvs_core::time::Time;
 use lvs_protocol::paths::Mark;
@@ -16,7 +17,7 @@ use crate::config::service_names::name;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::{Monitor, MonitoredCheck};
 
-/// During a peak, a server that passes its check has had a timeout within this time.
+/// During a peak, servers have had a timeout or have gone down within this time.
 const RECENT: Duration = Duration::from_secs(60);
 
 /// Returns the services of a configuration. Their servers have no checks yet, and pass.
@@ -30,7 +31,8 @@ pub(crate) fn describe(config: &Config, drains: &DrainList) -> Vec<Service> {
             is_tcp: *vs.protocol == Protocol::Tcp,
             protocol: (*vs.protocol).into(),
             marks: keys.iter().filter_map(mark).collect(),
-            lacks_fallback: matches!(vs.scheduler.as_str(), "sh" | "mh")
+            scheduler: vs.scheduler.as_str().to_owned(),
+            lacks_fallback: Scheduler::needs_fallback(&vs.scheduler, true)
                 && !vs.flags.has(ServiceFlags::SCHED_1),
             sorry_server: vs.sorry.as_ref().map(|sorry| ((*sorry.endpoint).into(), (*sorry.forward).into())),
             servers: Vec::new(),
@@ -44,6 +46,8 @@ pub(crate) fn describe(config: &Config, drains: &DrainList) -> Vec<Service> {
                 is_drained: drains.contains(*server.endpoint),
                 is_kept: false,
                 has_timeouts: false,
+                has_just_failed: false,
+                connections: 0,
                 health: Health::Passes,
                 checks: Vec::new(),
             });
@@ -86,8 +90,9 @@ pub(crate) fn running_services(monitor: &Monitor, now: Time) -> RunningServices 
             server.is_kept = state.kept;
             server.has_timeouts = monitor.checks_of(id).any(|check| has_timed_out(check, now));
             if !state.up {
-                server.health =
-                    monitor.server(id).died().map_or(failure(&Reason::Unknown), |(_, why)| failure(why));
+                let died = monitor.server(id).died();
+                server.has_just_failed = died.is_some_and(|(at, _)| now < *at + RECENT);
+                server.health = died.map_or(failure(&Reason::Unknown), |(_, why)| failure(why));
             }
         }
     }

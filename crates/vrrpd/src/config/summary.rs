@@ -2,13 +2,16 @@
 //!
 //! Whatever is not named goes into a digest, so a new setting is compared without a change here.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use lvs_core::conf::model::{HmacMode, Reference, Script};
 use lvs_protocol::plan::{AdvertRules, Section, Setting, Settings, digest, digest_of_fields};
 
 use super::{DaemonConfig, Spec, Vip};
 use crate::protocol::packet::Version;
+
+/// The member of the global section that exists if connections are synchronized.
+pub(crate) const CONNECTION_SYNC: &str = "the connection sync";
 
 /// Returns the summary.
 pub(crate) fn summarize(config: &DaemonConfig) -> Settings {
@@ -25,6 +28,7 @@ pub(crate) fn summarize(config: &DaemonConfig) -> Settings {
         // `Debug` hides the keys.
         section.rest = digest(&(section.rest, &rules.keys, config.dumped_settings[&spec.name].to_string()));
         settings.sections.insert(spec.name.clone(), section);
+        settings.trackers.insert(spec.name.clone(), tracker_digest(config, spec, &scripts));
         settings.advert_rules.insert(spec.name.clone(), rules);
     }
     settings
@@ -53,10 +57,16 @@ fn global_section(config: &DaemonConfig) -> Section {
         garp_intervals,
         dump_files,
     } = config;
-    let of_host =
-        (static_config, sync_daemon, dynamic_interfaces, realtime, link_delays, garp_intervals, dump_files);
+    let of_host = (static_config, dynamic_interfaces, realtime, link_delays, garp_intervals, dump_files);
     let trackers = (&tracked.files, &tracked.processes, &tracked.bfd);
+
+    let mut members = BTreeMap::new();
+    let of_instance = config.instances.iter().find_map(|spec| spec.sync_daemon.as_ref());
+    if let Some(sync_daemon) = sync_daemon.as_ref().or(of_instance) {
+        members.insert(CONNECTION_SYNC.to_owned(), digest_of_fields(sync_daemon));
+    }
     Section {
+        members,
         rest: digest_of_fields(&(of_host, trackers, &notify.notify, &notify.global)),
         ..Section::default()
     }
@@ -84,6 +94,20 @@ fn instance_section(spec: &Spec, scripts: &BTreeMap<&str, &Script>) -> Section {
     Section { named, members, rest: digest_of_fields(&without_shown_settings(spec)) }
 }
 
+/// Returns a digest of the settings that can put an instance into FAULT.
+fn tracker_digest(config: &DaemonConfig, spec: &Spec, scripts: &BTreeMap<&str, &Script>) -> u64 {
+    let devices: BTreeSet<_> = spec.vips.iter().map(|vip| &vip.dev).collect();
+    let links = (&spec.interface, spec.track_primary, spec.source, spec.track_source, devices);
+
+    let references = spec.track.scripts.iter().chain(&spec.sync_group_track.scripts);
+    let scripts: Vec<_> = references.map(|reference| scripts.get(reference.name.as_str())).collect();
+    let tracked = &config.tracked;
+    let definitions =
+        (scripts, &config.notify.global.script_user, &tracked.files, &tracked.processes, &tracked.bfd);
+
+    digest_of_fields(&(links, &spec.track, &spec.sync_group_track, definitions))
+}
+
 /// Describes a tracked script without its arguments, which may contain a password.
 fn describe_script(reference: &Reference, script: &Script) -> String {
     let reverse = if reference.weight.reverse { " reverse" } else { "" };
@@ -95,6 +119,8 @@ fn without_shown_settings(spec: &Spec) -> Spec {
     (rest.name, rest.interface, rest.vrid, rest.params.priority) = Default::default();
     (rest.vips, rest.advert_filter.vips, rest.track.scripts, rest.sync_group_track.scripts) =
         Default::default();
+    // The global section has this.
+    rest.sync_daemon = None;
     // This is an option, which only the daemon has applied.
     rest.follows_checks = false;
     rest

@@ -14,7 +14,7 @@ use lvs_protocol::options_file::{Daemon, Invocation, PlanError, PlannedOptions, 
 use lvs_protocol::plan::{
     Difference, Health, Plan, RunningServices, Service, Settings, UnsavedEdits, digest,
 };
-use lvs_protocol::tcpcheck::{Client, Request};
+use lvs_protocol::tcpcheck::{Client, Request, Status};
 
 use super::{new_checks, server_health};
 use crate::allowed_scripts::Programs;
@@ -69,9 +69,24 @@ fn plan() -> anyhow::Result<Plan<Service>> {
         plan.differences = differences(loaded, &summarize(&config));
         plan.differences.extend(have_other_changes.then(|| Difference::Other("tcpcheck".to_owned())));
         plan.differences.dedup();
+        add_connections(&mut plan.running);
     }
     add_health(&mut plan, &config, &args)?;
     Ok(plan)
+}
+
+/// Adds the daemon's connection counts. They only lead to a note, so the plan does not fail without them.
+fn add_connections(running: &mut [Service]) {
+    let Ok(Some(status)) = Client::ask_first::<Status>(&Request::StatusWithConnections, TIMEOUT) else {
+        return;
+    };
+
+    // Both lists are in configuration order.
+    for (service, counted) in running.iter_mut().zip(status.services) {
+        for (server, counted) in service.servers.iter_mut().zip(counted.servers) {
+            server.connections = counted.connections.unwrap_or_default().active;
+        }
+    }
 }
 
 fn differences(loaded: &Settings, planned: &Settings) -> Vec<Difference> {

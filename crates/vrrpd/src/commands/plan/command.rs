@@ -89,6 +89,7 @@ fn plan() -> Result<Plan<Vip>> {
         plan.differences = differences::list(&routers, loaded, &config);
         plan.differences.extend(have_other_changes.then(|| Difference::Other("vrrpd".to_owned())));
         plan.differences.dedup();
+        plan.changed_trackers = differences::changed_trackers(loaded, &config);
     }
     if let Some(loaded) = loaded {
         plan.unusable_scripts = unusable_scripts(&config, loaded);

@@ -9,7 +9,7 @@ use lvs_protocol::plan::{AdvertRules, Difference, Section, Setting, Settings};
 use lvs_protocol::vrrpd::Router;
 
 use super::vips::{addresses, is_same_router, other_master};
-use crate::config::{DaemonConfig, Spec, summarize};
+use crate::config::{CONNECTION_SYNC, DaemonConfig, Spec, summarize};
 use crate::protocol::params::OWNER;
 
 /// The running instance of each VIP.
@@ -34,10 +34,29 @@ pub(super) fn list(routers: &[Router], loaded: Option<&Settings>, config: &Daemo
     }
     differences.extend(taken_sources(routers, &config.instances, &owners));
     match loaded {
-        Some(loaded) => differences.extend(loaded.global.compare(&planned.global, "vrrpd")),
+        Some(loaded) => differences.extend(of_daemon(&loaded.global, &planned.global)),
         None => differences.push(Difference::NotCompared("vrrpd".to_owned())),
     }
     differences
+}
+
+fn of_daemon(old: &Section, new: &Section) -> Vec<Difference> {
+    let mut differences = old.compare(new, "vrrpd");
+    match (old.members.get(CONNECTION_SYNC), new.members.get(CONNECTION_SYNC)) {
+        (None, Some(_)) => differences.push(Difference::AddedSync),
+        (Some(_), None) => differences.push(Difference::RemovedSync),
+        _ => {}
+    }
+    differences
+}
+
+/// Returns the instances whose trackers or interfaces are not known to be unchanged.
+pub(super) fn changed_trackers(loaded: Option<&Settings>, config: &DaemonConfig) -> BTreeSet<String> {
+    let mut planned = summarize(config).trackers;
+    if let Some(loaded) = loaded {
+        planned.retain(|instance, digest| loaded.trackers.get(instance) != Some(digest));
+    }
+    planned.into_keys().collect()
 }
 
 /// Returns the time after a reload in which every election has ended, and every failing script has taken effect.
