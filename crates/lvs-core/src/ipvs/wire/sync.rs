@@ -36,6 +36,9 @@ pub const FTP: u16 = 21;
 /// These templates cover all ports, so the receiving kernel cannot match them to a single-port service. It can match
 /// them to a service with this mark and the same real servers, if one exists.
 pub const FTP_MARK: u32 = u32::from_be_bytes(*b"FTP\0");
+/// The server port of a persistence template that the kernel has invalidated. Older kernels also set the virtual
+/// port to this value, but Linux 7.2 does not.
+pub const INVALID_PORT: u16 = 0xffff;
 /// The type byte of an IPv6 record.
 const TYPE_INET6: u8 = 1;
 
@@ -165,6 +168,9 @@ pub fn record(c: &Connection<'_>, servers: &Servers) -> Option<Vec<u8>> {
     };
     let (mark, forwarding) = servers.find(protocol, c.virtual_service, c.server)?;
     let template = c.client.port == 0;
+    if template && c.server.port == INVALID_PORT {
+        return None;
+    }
     // A record holds addresses of only one family.
     let is_mixed = c.client.addr.is_ipv6() != c.server.addr.is_ipv6();
     if is_mixed || matches!(c.state, "TIME_WAIT" | "CLOSE") {

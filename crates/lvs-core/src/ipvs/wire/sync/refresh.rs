@@ -18,8 +18,6 @@ const TIMEOUT: Range<usize> = 20..24;
 const ASSURED: u16 = 1;
 /// The kernel extends an expired template by this many seconds while it still has connections.
 const TEMPLATE_EXTENSION_SECS: u64 = 60;
-/// The kernel invalidates a template by setting its ports to this value.
-const INVALID_PORT: u16 = 0xffff;
 
 /// The policy for periodically resending the connection table to a backup: which entries are sent, and with which
 /// timeouts.
@@ -77,7 +75,7 @@ impl Refresh {
             // transfer before the template expires corrects that: a stale template would override the client's next server.
             let expires_soon = remaining <= self.horizon_secs.max(TEMPLATE_EXTENSION_SECS);
             let full = forwarding.persistence.filter(|_| !expires_soon).map(u64::from);
-            return (c.virtual_service.port != INVALID_PORT).then(|| full.unwrap_or(remaining));
+            return Some(full.unwrap_or(remaining));
         }
         // The kernel synchronizes the sequence offsets of its FTP helper. They are not in /proc, and a record would clear them.
         let has_sequence_offsets = protocol == Some(Protocol::Tcp)

@@ -117,6 +117,16 @@ fn fwmark_template_uses_server_port() {
 }
 
 #[test]
+fn invalidated_templates_are_omitted() {
+    let key = ServiceKey::Mark { mark: 7, family: Family::Inet };
+    let servers = Servers::new(&table(key, "10.0.0.11:0", Forward::Route));
+    let is_sent = |line: &str| record(&parse(line).unwrap(), &servers).is_some();
+    assert!(!is_sent("IP  0A000001 0000 00000007 FFFF 0A00000B FFFF ASSURED 300"), "Linux 6.1");
+    assert!(!is_sent("IP  0A000001 0000 00000007 0000 0A00000B FFFF ASSURED 300"), "Linux 7.2");
+    assert!(is_sent("TCP 0A000001 E5F2 0A0000C8 FFFF 0A00000B FFFF ESTABLISHED 899"), "a connection");
+}
+
+#[test]
 fn template_keeps_its_mark() {
     let mut both = table(ServiceKey::Mark { mark: 7, family: Family::Inet }, "10.0.0.11:0", Forward::Route);
     both.services.extend(
