@@ -7,6 +7,7 @@ use std::time::Duration;
 use lvs_core::ipvs::plan::Timeouts;
 use lvs_core::time::Time;
 
+use super::cpu_budget::{CpuBudget, PERIODIC_BURST, URGENT_BURST};
 use super::message::{MAX_PEERS, PEER_TIMEOUT, Progress};
 
 const MIN_REFRESH_INTERVAL: Duration = Duration::from_secs(2);
@@ -17,11 +18,6 @@ const MIN_PAUSE: Duration = Duration::from_secs(1);
 /// [`REQUEST_COST`].
 const REQUEST_BURST: u32 = 3;
 const REQUEST_COST: Duration = Duration::from_secs(10);
-/// Transfers use at most this fraction of one core on average: 4%.
-const REST_FACTOR: u32 = 25;
-/// The CPU time that a transfer may use before it must rest. A backup that has asked for the table gets more.
-const PERIODIC_BURST: Duration = Duration::from_millis(200);
-const REQUESTED_BURST: Duration = Duration::from_secs(3);
 /// The pause between two batches of a transfer while no backup reports losses.
 const BATCH_PAUSE: Duration = Duration::from_millis(2);
 /// Each failed transfer doubles the pause between batches, up to this many times.
@@ -47,8 +43,7 @@ pub(super) struct Master {
     pause_until: Time,
     /// The time at which the full burst of requests is available again.
     budget_full_at: Time,
-    /// The time at which the CPU time that transfers have used is made up for.
-    rested_at: Time,
+    cpu: CpuBudget,
     last_duration: Duration,
     is_serving_request: bool,
 }
@@ -60,7 +55,7 @@ impl Master {
             next_refresh: now + MIN_REFRESH_INTERVAL,
             pause_until: now,
             budget_full_at: now,
-            rested_at: now,
+            cpu: CpuBudget::default(),
             last_duration: Duration::ZERO,
             is_serving_request: false,
         }
@@ -104,12 +99,12 @@ impl Master {
 
     /// Accounts for the CPU time that a batch has used.
     pub(super) fn charge(&mut self, cpu_time: Duration, now: Time) {
-        self.rested_at = self.rested_at.max(now) + cpu_time * REST_FACTOR;
+        self.cpu.charge(cpu_time, now);
     }
 
     /// Returns the earliest time of the next batch.
     pub(super) fn resumes_at(&self) -> Time {
-        self.rested_at - if self.is_serving_request { REQUESTED_BURST } else { PERIODIC_BURST } * REST_FACTOR
+        self.cpu.resumes_at(if self.is_serving_request { URGENT_BURST } else { PERIODIC_BURST })
     }
 
     pub(super) fn on_transfer_end(&mut self, duration: Duration, interval: Duration, now: Time) {
@@ -121,7 +116,7 @@ impl Master {
 
     /// Estimates the longest time until an entry that is sent now is sent again.
     pub(super) fn horizon(&self, interval: Duration, now: Time) -> Duration {
-        interval + self.rested_at.since(now) + 2 * (self.last_duration + MIN_PAUSE)
+        interval + self.cpu.rested_at.since(now) + 2 * (self.last_duration + MIN_PAUSE)
     }
 
     pub(super) fn batch_pause(&self) -> Duration {

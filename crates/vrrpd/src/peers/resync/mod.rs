@@ -9,6 +9,7 @@
 //! may spend 3 seconds of the CPU budget in advance.
 
 mod backup_progress;
+mod cpu_budget;
 mod master_schedule;
 mod message;
 mod receiver_check;

@@ -12,9 +12,9 @@ use lvs_core::sys::poll::readable_within;
 use lvs_core::sys::socket::multicast::{Listener, MulticastSender};
 use lvs_core::time::Time;
 use lvs_protocol::vrrpd::TransferSummary;
-use nix::time::{ClockId, clock_gettime};
 
 use super::backup_progress::Backup;
+use super::cpu_budget::cpu_time;
 use super::master_schedule::{Master, refresh_interval};
 use super::message::{HEARTBEAT_INTERVAL, Message, Progress};
 use super::receiver_check::{Problem, ReceiverProbe};
@@ -257,11 +257,6 @@ impl Worker {
             status.peers = peers.into_iter().map(|(address, _)| address).collect();
         }
     }
-}
-
-/// Returns the CPU time that this thread has used.
-fn cpu_time() -> Duration {
-    clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).map_or(Duration::ZERO, Duration::from)
 }
 
 impl Sending {
