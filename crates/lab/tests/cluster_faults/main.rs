@@ -12,6 +12,7 @@ mod manual_changes;
 mod restart_after_kill;
 mod resync;
 mod startup_errors;
+mod sticky;
 mod sync_daemons;
 mod vlan;
 mod vrf;

@@ -56,7 +56,7 @@ fn boot(configs: [&str; 2]) -> DirectorPair {
     pair
 }
 
-fn open(pair: &DirectorPair, service: &str, from: Option<&str>) -> TcpStream {
+pub(crate) fn open(pair: &DirectorPair, service: &str, from: Option<&str>) -> TcpStream {
     let from = from.map(|address| address.parse().unwrap());
     pair.client.on_net(|| connect(service.parse().unwrap(), from, TIMEOUT).unwrap())
 }
@@ -76,7 +76,7 @@ fn load_table(director: &Host) {
 }
 
 /// Returns the name of the real server that answers on a connection.
-fn tcp_server(mut stream: &TcpStream) -> String {
+pub(crate) fn tcp_server(mut stream: &TcpStream) -> String {
     let mut answer = [0; 7];
     stream.write_all(b"x\n").unwrap();
     let result = stream.read_exact(&mut answer);
@@ -95,11 +95,11 @@ fn sync_status(director: &Host) -> Option<ConnectionSync> {
     director.vrrpd_status_or_default().connection_sync
 }
 
-fn is_in_sync(director: &Host) -> bool {
+pub(crate) fn is_in_sync(director: &Host) -> bool {
     sync_status(director).is_some_and(|sync| sync.in_sync)
 }
 
-fn transfers(director: &Host) -> u64 {
+pub(crate) fn transfers(director: &Host) -> u64 {
     sync_status(director).map_or(0, |sync| sync.transfers)
 }
 

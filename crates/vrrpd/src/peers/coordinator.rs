@@ -21,7 +21,7 @@ use super::handover::quiesce::Quiescer;
 use super::handover::send::addresses;
 use super::handover::{conn_reuse_mode, receive};
 use super::kernel::sync_daemon_roles::SyncDaemons;
-use super::kernel::sync_threshold;
+use super::kernel::{refresh_period, sync_threshold};
 use super::resync::{Plan, Resync};
 use super::services::ServiceCache;
 use crate::config::Balanced;
@@ -75,6 +75,7 @@ impl Handover {
     pub fn clean(rtnl: &mut Rtnl) -> Result<usize, NetlinkError> {
         conn_reuse_mode::restore();
         sync_threshold::restore();
+        refresh_period::restore();
         receive::clean(rtnl)
     }
 

@@ -115,6 +115,14 @@ impl SyncTarget {
         Ok(sender)
     }
 
+    /// Opens a socket that sends to this host only. The host must be a member of the group, or Linux transmits
+    /// the datagrams despite their TTL of 0.
+    pub(super) fn local_sender(&self) -> io::Result<MulticastSender> {
+        let sender = MulticastSender::open(&self.interface, self.group)?;
+        sender.set_hops(0)?;
+        Ok(sender)
+    }
+
     /// Returns this target without its sync ID, which control messages do not have.
     pub(super) fn channel(&self) -> Self {
         Self { id: 0, ..self.clone() }

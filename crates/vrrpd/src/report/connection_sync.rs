@@ -11,6 +11,8 @@ pub(crate) enum Condition {
     InSync,
     #[default]
     Syncing,
+    /// The table has arrived, but persistence templates are stale or have not been compared yet.
+    Correcting,
     NoBackup,
     NoMaster,
     Down(String),
@@ -36,6 +38,9 @@ impl SyncStatus {
             Condition::InSync => (SyncState::InSync, "the backup has the master's connection table"),
             Condition::Syncing => {
                 (SyncState::Syncing, "the backup does not have the whole connection table yet")
+            }
+            Condition::Correcting => {
+                (SyncState::Syncing, "the backup is still updating the real servers of sticky clients")
             }
             Condition::NoBackup => (
                 SyncState::Unconfirmed,

@@ -229,7 +229,8 @@ fn put_address(b: &mut Vec<u8>, addr: IpAddr) {
     }
 }
 
-fn tcp_state(name: &str) -> Option<u16> {
+/// Returns the number that a record has for a TCP state of the connection table, such as `ESTABLISHED`.
+pub fn tcp_state(name: &str) -> Option<u16> {
     TCP_STATES.iter().position(|s| *s == name).and_then(|at| u16::try_from(at).ok())
 }
 

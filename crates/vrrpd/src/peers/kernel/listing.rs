@@ -16,6 +16,8 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::{clock, file};
 use lvs_core::time::Time;
 
+/// The same table with one more column, which shows whether this host has scheduled an entry or received it.
+const PATH_WITH_ORIGINS: &str = "/proc/net/ip_vs_conn_sync";
 /// Holds a page of any architecture, so that the buffer runs empty exactly when the kernel has to count again.
 const BUFFER_BYTES: usize = 64 * 1024;
 /// This many slow reads in a row show a kernel that counts from the start, and a table large enough for that to matter.
@@ -71,6 +73,11 @@ impl Listing {
         Self::new(file::open(PATH)?, count_buckets)
     }
 
+    /// Starts a pass whose lines must go through [`split_origin`].
+    pub(in crate::peers) fn open_with_origins() -> io::Result<Self> {
+        Self::new(file::open(PATH_WITH_ORIGINS)?, count_buckets)
+    }
+
     fn new(table: File, count_buckets: fn() -> io::Result<u32>) -> io::Result<Self> {
         Ok(Self {
             table: BufReader::with_capacity(BUFFER_BYTES, table),
@@ -91,6 +98,11 @@ impl Listing {
     /// Returns the number of lines in front of the next one.
     pub(in crate::peers) fn lines(&self) -> u64 {
         self.position.lines
+    }
+
+    /// Returns true if the kernel has already produced the next line.
+    pub(in crate::peers) fn has_buffered_lines(&self) -> bool {
+        !self.table.buffer().is_empty()
     }
 
     /// Returns the next line, or `None` at the end.
@@ -150,6 +162,12 @@ impl Listing {
         }
         Ok(())
     }
+}
+
+/// Returns a line without its origin, and true if this host has scheduled the entry itself.
+pub(in crate::peers) fn split_origin(line: &str) -> (String, bool) {
+    let is_local = line.contains(" LOCAL ");
+    (line.replacen(if is_local { " LOCAL " } else { " SYNC " }, " ", 1), is_local)
 }
 
 /// Returns the current size of the kernel's hash table.

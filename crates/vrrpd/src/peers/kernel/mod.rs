@@ -3,5 +3,6 @@
 pub(super) mod ipvs_table;
 pub(super) mod listing;
 pub(super) mod record;
+pub(super) mod refresh_period;
 pub(super) mod sync_daemon_roles;
 pub(super) mod sync_threshold;

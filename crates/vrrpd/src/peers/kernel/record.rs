@@ -1,4 +1,4 @@
-//! Reads the sync records that lvs-core or the kernel has encoded (`struct ip_vs_sync_v4` and `ip_vs_sync_v6`).
+//! Reads and writes single sync records (`struct ip_vs_sync_v4` and `ip_vs_sync_v6`).
 
 use std::net::IpAddr;
 use std::ops::Range;
@@ -13,40 +13,94 @@ const ADDRESSES: usize = 24;
 /// The bits of the second 16-bit field that hold the size of a record.
 const SIZE: u16 = 0x0fff;
 const TYPE_INET6: u8 = 1;
-/// IP_VS_CONN_F_FWD_MASK, and two of its values.
+/// IP_VS_CONN_F_FWD_MASK, and three of its values.
 const METHOD: u32 = 0x7;
 const NAT: u32 = 0;
 const TUNNEL: u32 = 2;
+const ROUTE: u32 = 3;
+/// IP_VS_TCP_S_ESTABLISHED.
+const ESTABLISHED: u16 = 1;
+/// IP_VS_CONN_F_INACTIVE.
+const INACTIVE: u32 = 0x0100;
 /// IP_VS_CONN_F_TEMPLATE.
 const TEMPLATE: u32 = 0x1000;
 
-/// The fields of a sync record that decide where it is sent.
+/// A sync record without its optional parameters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::peers) struct Record {
     protocol: u8,
     flags: u32,
+    pub(in crate::peers) state: u16,
+    /// The entry's lifetime in seconds.
+    pub(in crate::peers) timeout: u32,
+    pub(in crate::peers) client: Endpoint,
     /// The firewall mark of the service, or 0.
     pub(in crate::peers) mark: u32,
     /// The destination of the client's packets. In the template of a firewall mark, the address is the mark.
     pub(in crate::peers) vip: Endpoint,
     pub(in crate::peers) server: IpAddr,
+    pub(in crate::peers) server_port: u16,
 }
 
 impl Record {
+    /// Returns the record of a TCP connection with direct routing, or of a template if the client's port is 0.
+    pub(in crate::peers) fn routed_tcp(
+        client: Endpoint,
+        vip: Endpoint,
+        server: Endpoint,
+        state: u16,
+        timeout: u32,
+    ) -> Self {
+        let flags = match (client.port, state) {
+            (0, _) => ROUTE | TEMPLATE,
+            (_, ESTABLISHED) => ROUTE,
+            _ => ROUTE | INACTIVE,
+        };
+        let Endpoint { addr: server, port: server_port } = server;
+        Self { protocol: TCP, flags, state, timeout, client, mark: 0, vip, server, server_port }
+    }
+
     /// Returns `None` if the record is truncated.
     pub(in crate::peers) fn parse(bytes: &[u8]) -> Option<Self> {
         let address = |n: usize| match *bytes.first()? {
             TYPE_INET6 => field::<16>(bytes, ADDRESSES + 16 * n).map(IpAddr::from),
             _ => field::<4>(bytes, ADDRESSES + 4 * n).map(IpAddr::from),
         };
-        let port = u16::from_be_bytes(field(bytes, 12)?);
+        let short = |at| field(bytes, at).map(u16::from_be_bytes);
         Some(Self {
-            protocol: bytes[1],
+            protocol: *bytes.get(1)?,
             flags: u32::from_be_bytes(field(bytes, 4)?),
+            state: short(8)?,
+            timeout: u32::from_be_bytes(field(bytes, MARK.end)?),
+            client: Endpoint { addr: address(0)?, port: short(10)? },
             mark: u32::from_be_bytes(field(bytes, MARK.start)?),
-            vip: Endpoint { addr: address(1)?, port },
+            vip: Endpoint { addr: address(1)?, port: short(12)? },
             server: address(2)?,
+            server_port: short(14)?,
         })
+    }
+
+    pub(in crate::peers) fn encode(self) -> Vec<u8> {
+        let mut bytes = vec![if self.server.is_ipv6() { TYPE_INET6 } else { 0 }, self.protocol, 0, 0];
+        bytes.extend(self.flags.to_be_bytes());
+        for short in [self.state, self.client.port, self.vip.port, self.server_port] {
+            bytes.extend(short.to_be_bytes());
+        }
+        bytes.extend(self.mark.to_be_bytes());
+        bytes.extend(self.timeout.to_be_bytes());
+        for address in [self.client.addr, self.vip.addr, self.server] {
+            match address {
+                IpAddr::V4(address) => bytes.extend(address.octets()),
+                IpAddr::V6(address) => bytes.extend(address.octets()),
+            }
+        }
+        // The size is at most 72 bytes.
+        bytes[3] = bytes.len() as u8;
+        bytes
+    }
+
+    pub(in crate::peers) fn with_timeout(self, timeout: u32) -> Self {
+        Self { timeout, ..self }
     }
 
     pub(in crate::peers) fn is_tcp(self) -> bool {
@@ -103,6 +157,7 @@ mod tests {
         }
         let parsed = Record::parse(&record).unwrap();
         assert_eq!((parsed.mark, parsed.vip), (7, Endpoint::new([10, 0, 0, 10], 80)));
+        assert_eq!(parsed.encode(), record);
         assert!((0..36).all(|length| Record::parse(&record[..length]).is_none()));
     }
 }

@@ -3,7 +3,9 @@
 use std::io::{self, Write};
 
 use lvs_core::sys::file::{self, Open};
-use lvs_core::sys::sysctl::{self, Key};
+use lvs_core::sys::sysctl;
+
+use super::refresh_period;
 
 const THRESHOLD: &str = "/proc/sys/net/ipv4/vs/sync_threshold";
 /// A busy connection is reported again after this many seconds.
@@ -17,16 +19,21 @@ const LIMIT: u32 = 1 << BITS;
 /// Changes `sync_threshold` and `sync_refresh_period` until [`restore`] is called. A refresh period or extreme values that
 /// the administrator has chosen stay.
 pub(in crate::peers) fn change() -> io::Result<()> {
-    let period = sysctl::read(&refresh()).map_err(io::Error::other)?;
-    let (Some(0), Some(marked)) = (period, mark(read()?)) else { return Ok(()) };
+    let period = sysctl::read(&refresh_period::key()).map_err(io::Error::other)?;
+    if period != Some(0) && !refresh_period::is_ours() {
+        return Ok(());
+    }
+    let Some(marked) = mark(read()?) else { return Ok(()) };
     write([marked, 0])?;
-    sysctl::write(&refresh(), REFRESH_SECONDS).map_err(io::Error::other)
+    sysctl::write(&refresh_period::key(), REFRESH_SECONDS).map_err(io::Error::other)
 }
 
 /// Undoes the change of this run or an earlier one. A threshold that someone else has set stays.
 pub(in crate::peers) fn restore() {
     let Some(original) = read().ok().and_then(unmark) else { return };
-    if let Err(e) = sysctl::write(&refresh(), 0).map_err(io::Error::other).and_then(|()| write(original)) {
+    if let Err(e) =
+        sysctl::write(&refresh_period::key(), 0).map_err(io::Error::other).and_then(|()| write(original))
+    {
         log::warn!("cannot restore net.ipv4.vs.sync_threshold after the handover: {e}");
     }
 }
@@ -47,10 +54,6 @@ fn read() -> io::Result<[u32; 2]> {
 
 fn write([threshold, period]: [u32; 2]) -> io::Result<()> {
     Open::write().open(THRESHOLD)?.write_all(format!("{threshold} {period}").as_bytes())
-}
-
-fn refresh() -> Key {
-    Key::path("net/ipv4/vs/sync_refresh_period")
 }
 
 #[cfg(test)]

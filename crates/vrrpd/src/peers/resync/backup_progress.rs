@@ -83,6 +83,23 @@ impl Backup {
         }
     }
 
+    /// Requests the table again, without slowing the master down as a loss does.
+    pub(super) fn request_table(&mut self) {
+        for stream in self.masters.values_mut() {
+            stream.invalidate();
+        }
+    }
+
+    /// Returns true if there is a master, and the tables of all masters have arrived.
+    pub(super) fn is_complete(&self) -> bool {
+        self.masters.values().map(|stream| stream.progress).min() == Some(Progress::Complete)
+    }
+
+    /// Returns the master if there is exactly one.
+    pub(super) fn sole_master(&self) -> Option<SocketAddr> {
+        self.masters.keys().next().copied().filter(|_| self.masters.len() == 1)
+    }
+
     /// Forgets all masters, so that the backup requests their connection tables again.
     pub(super) fn forget_masters(&mut self) {
         self.masters.clear();

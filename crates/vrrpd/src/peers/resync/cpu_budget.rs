@@ -1,4 +1,4 @@
-//! Limits the CPU time that passes over the connection table use.
+//! Limits the CPU time that reading the kernel's tables uses.
 
 use std::time::Duration;
 
@@ -11,6 +11,9 @@ const REST_FACTOR: u32 = 25;
 pub(super) const PERIODIC_BURST: Duration = Duration::from_millis(200);
 /// The CPU time that work may use before it must rest, if a backup is not in sync without it.
 pub(super) const URGENT_BURST: Duration = Duration::from_secs(3);
+/// The shortest pause between two readings of the services, and its least multiple of a reading's CPU time.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const POLL_PAUSE_FACTOR: u32 = 100;
 
 /// The CPU time that one role has used in advance.
 #[derive(Default)]
@@ -28,6 +31,11 @@ impl CpuBudget {
     pub(super) fn resumes_at(&self, burst: Duration) -> Time {
         self.rested_at - burst * REST_FACTOR
     }
+}
+
+/// Returns the pause after a reading of the services that began when [`cpu_time`] returned `before`.
+pub(super) fn poll_pause(before: Duration) -> Duration {
+    (cpu_time().saturating_sub(before) * POLL_PAUSE_FACTOR).max(POLL_INTERVAL)
 }
 
 /// Returns the CPU time that this thread has used.

@@ -7,14 +7,20 @@
 //!
 //! Three requests are served without delay, and then one every 10 seconds. Each of these transfers is repeated once, and
 //! may spend 3 seconds of the CPU budget in advance.
+//!
+//! A backup also requests the table after its own real servers have changed ([`server_changes`]), and corrects
+//! the persistence templates of clients that have moved ([`templates`]).
 
 mod backup_progress;
+mod backup_role;
 mod cpu_budget;
 mod master_schedule;
 mod message;
 mod receiver_check;
 mod role;
+mod server_changes;
 mod table_batches;
+mod templates;
 mod worker;
 mod worker_start_stop;
 

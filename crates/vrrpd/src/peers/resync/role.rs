@@ -22,6 +22,8 @@ pub(in crate::peers) struct Plan {
     /// The connections to send, if this node is a master.
     pub(super) scope: Option<Scope>,
     pub(super) is_backup: bool,
+    /// The VIPs that this node is a backup for, and does not hold.
+    pub(super) standby_vips: BTreeSet<IpAddr>,
 }
 
 /// The connections that this node forwards itself.
@@ -75,10 +77,16 @@ impl Plan {
             cluster: Cluster { sync_id: target.id, vrid: named.map_or(0, |i| i.spec.vrid) },
             link: host.link(&target.interface).filter(|link| link.running).map(|link| link.index),
             is_backup,
+            standby_vips: if is_backup { standby_vips(&current) } else { BTreeSet::new() },
             scope: if is_master { Some(scope) } else { None },
             target,
         })
     }
+}
+
+fn standby_vips(instances: &[&Instance]) -> BTreeSet<IpAddr> {
+    let holders = instances.iter().filter(|instance| instance.router.holds_vips());
+    &addresses(instances.iter().map(|i| &i.spec)) - &addresses(holders.map(|i| &i.spec))
 }
 
 #[cfg(test)]

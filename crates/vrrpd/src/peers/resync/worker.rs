@@ -1,7 +1,6 @@
 //! The thread that sends and receives for the resynchronization.
 
 use std::io;
-use std::net::SocketAddr;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError};
 use std::time::Duration;
 
@@ -13,13 +12,14 @@ use lvs_core::sys::socket::multicast::{Listener, MulticastSender};
 use lvs_core::time::Time;
 use lvs_protocol::vrrpd::TransferSummary;
 
-use super::backup_progress::Backup;
-use super::cpu_budget::cpu_time;
+use super::backup_role::Receiving;
+use super::cpu_budget::{cpu_time, poll_pause};
 use super::master_schedule::{Master, refresh_interval};
 use super::message::{HEARTBEAT_INTERVAL, Message, Progress};
-use super::receiver_check::{Problem, ReceiverProbe};
 use super::role::{Plan, Scope};
+use super::server_changes::LocalTable;
 use super::table_batches::Transfer;
+use super::templates::needs_refresh_period;
 use crate::peers::services::Site;
 use crate::peers::threads::Shared;
 use crate::report::connection_sync::{Condition, SyncStatus};
@@ -28,8 +28,8 @@ use crate::report::connection_sync::{Condition, SyncStatus};
 const RECEIVE_BATCH: usize = 256;
 /// The pause after each batch of received datagrams. It limits the CPU time that a flood can use.
 const RECEIVE_PAUSE: Duration = Duration::from_millis(5);
-/// The minimum time between two reports of a backup.
-const MIN_REPORT_INTERVAL: Duration = Duration::from_millis(100);
+/// The largest possible sync message.
+const MAX_DATAGRAM_BYTES: usize = 65_535;
 
 /// Carries out one [`Plan`] until the sender of `stop` is dropped.
 pub(super) struct Worker {
@@ -40,6 +40,7 @@ pub(super) struct Worker {
     report_sender: MulticastSender,
     status: Shared<SyncStatus>,
     site: Shared<Site>,
+    needs_refresh_period: Shared<bool>,
     stop: Receiver<()>,
     error_log: RateLimiter,
 }
@@ -53,15 +54,7 @@ struct Sending {
     /// The running transfer and its start.
     transfer: Option<(Transfer, Time)>,
     error: Option<String>,
-}
-
-/// The state of the backup role.
-struct Receiving {
-    backup: Backup,
-    probe: ReceiverProbe,
-    has_receiver: bool,
-    last_report: Option<Message>,
-    last_report_at: Time,
+    next_reading: Time,
 }
 
 impl Worker {
@@ -70,6 +63,7 @@ impl Worker {
         link: u32,
         status: Shared<SyncStatus>,
         site: Shared<Site>,
+        needs_refresh_period: Shared<bool>,
         stop: Receiver<()>,
     ) -> io::Result<Self> {
         let listener = Listener::open(&plan.target.interface, link, plan.target.group)?;
@@ -82,26 +76,26 @@ impl Worker {
             report_sender,
             status,
             site,
+            needs_refresh_period,
             stop,
             error_log: RateLimiter::default(),
         })
     }
 
-    pub(super) fn run(mut self) {
+    /// `receiving` is the state of the backup role, if the plan has that role.
+    pub(super) fn run(mut self, mut receiving: Option<Receiving>) {
         let mut next_heartbeat = clock::now();
         let mut sending = self.plan.scope.clone().map(|scope| Sending::new(scope, next_heartbeat));
-        let port = self.plan.target.group.port();
-        let mut receiving =
-            if self.plan.is_backup { Some(Receiving::new(port, next_heartbeat)) } else { None };
+        let mut buffer = vec![0; MAX_DATAGRAM_BYTES];
         loop {
-            self.receive(sending.as_mut(), receiving.as_mut());
+            let is_up_to_date = self.receive(&mut buffer, sending.as_mut(), receiving.as_mut());
             let now = clock::now();
             let is_heartbeat_due = now >= next_heartbeat;
             if is_heartbeat_due {
                 next_heartbeat = now + HEARTBEAT_INTERVAL;
             }
             if let Some(receiving) = &mut receiving {
-                self.run_backup(receiving, is_heartbeat_due, now);
+                self.run_backup(receiving, is_heartbeat_due, is_up_to_date, now);
             }
             if let Some(sending) = &mut sending {
                 self.run_master(sending, is_heartbeat_due, now);
@@ -114,60 +108,74 @@ impl Worker {
                 }
                 _ => (next_heartbeat, RECEIVE_PAUSE),
             };
+            let wake = receiving.as_ref().map_or(wake, |receiving| wake.min(receiving.deadline(now)));
             readable_within(&self.listener, wake.min(next_heartbeat).since(clock::now()));
             if self.stop.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
-                return;
+                break;
             }
+        }
+
+        if let Some(receiving) = &mut receiving {
+            receiving.repair.finish();
         }
     }
 
-    fn receive(&self, mut sending: Option<&mut Sending>, mut receiving: Option<&mut Receiving>) {
-        // Control messages fit. Connection data is only counted, so it may be truncated.
-        let mut buffer = [0; 64];
+    /// Handles a batch of datagrams. Returns true if no more are queued.
+    fn receive(
+        &self,
+        buffer: &mut [u8],
+        mut sending: Option<&mut Sending>,
+        mut receiving: Option<&mut Receiving>,
+    ) -> bool {
         for _ in 0..RECEIVE_BATCH {
-            let Some((datagram, from)) = self.listener.receive_from(&mut buffer) else { return };
+            let Some((datagram, from)) = self.listener.receive_from(buffer) else { return true };
             match (self.plan.cluster.decode(datagram), &mut sending, &mut receiving) {
                 (Some(Message::Report { progress, failures }), Some(sending), _) => {
                     sending.master.on_report(from.ip(), progress, failures, clock::now());
                 }
-                (Some(message), _, Some(receiving)) => self.on_master_message(receiving, from, message),
-                (None, _, Some(receiving)) => receiving.backup.on_data(from),
+                (Some(message), _, Some(receiving)) => {
+                    if let Some(summary) = receiving.on_message(from, message, clock::now()) {
+                        self.status.lock().record_transfer(summary);
+                    }
+                }
+                (None, _, Some(receiving)) => receiving.on_data(from, datagram),
                 _ => {}
             }
         }
+        false
     }
 
-    fn on_master_message(&self, receiving: &mut Receiving, from: SocketAddr, message: Message) {
-        let now = clock::now();
-        if matches!(message, Message::End { .. }) && receiving.backup.is_receiving_from(from) {
-            receiving.check_kernel(now);
-        }
-        if let Some(summary) = receiving.backup.on_message(from, message, now) {
-            self.status.lock().record_transfer(summary);
-        }
-    }
-
-    fn run_backup(&self, receiving: &mut Receiving, is_heartbeat_due: bool, now: Time) {
+    fn run_backup(&self, receiving: &mut Receiving, is_heartbeat_due: bool, is_up_to_date: bool, now: Time) {
         if is_heartbeat_due {
-            receiving.backup.expire_peers(now);
-            receiving.check_kernel(now);
+            receiving.on_heartbeat(now);
         }
-        if !receiving.has_receiver {
-            return;
-        }
-        let Some(report) = receiving.backup.report() else { return };
-        let has_changed = receiving.last_report != Some(report);
-        if is_heartbeat_due || has_changed && now.since(receiving.last_report_at) >= MIN_REPORT_INTERVAL {
-            (receiving.last_report, receiving.last_report_at) = (Some(report), now);
+        receiving.watch_services(&self.site, now);
+        receiving.repair.advance(is_up_to_date, now);
+
+        if let Some(report) = receiving.next_report(is_heartbeat_due, now) {
             // A lost report is repeated with the next heartbeat.
             let _ = self.report_sender.send(&self.plan.cluster.encode(report));
         }
+    }
+
+    fn review_refresh_period(&self) -> io::Result<()> {
+        let site = self.site.lock().clone();
+        let timeouts = Client::open().map_err(io::Error::other)?.timeouts().map_err(io::Error::other)?;
+        let is_needed = needs_refresh_period(&LocalTable::read(&site)?, timeouts);
+        *self.needs_refresh_period.lock() = is_needed;
+        Ok(())
     }
 
     fn run_master(&mut self, sending: &mut Sending, is_heartbeat_due: bool, now: Time) {
         if is_heartbeat_due {
             sending.master.expire_peers(now);
             self.send_control(Message::Heartbeat { sequence: sending.sequence }, &mut sending.sequence);
+        }
+        if is_heartbeat_due && now >= sending.next_reading {
+            let before = cpu_time();
+            // The previous decision stays. A transfer reports a lasting error.
+            let _ = self.review_refresh_period();
+            sending.next_reading = now + poll_pause(before);
         }
         if sending.master.restarts_transfer(now) {
             sending.transfer = None;
@@ -244,7 +252,7 @@ impl Worker {
             Condition::Down("the kernel's backup sync daemon is not running".to_owned())
         } else {
             match peers.iter().map(|(_, progress)| *progress).min() {
-                Some(Progress::Complete) => Condition::InSync,
+                Some(Progress::Complete) => receiving.map_or(Condition::InSync, Receiving::condition),
                 Some(_) => Condition::Syncing,
                 None if sending.is_some() => Condition::NoBackup,
                 None => Condition::NoMaster,
@@ -262,24 +270,14 @@ impl Worker {
 impl Sending {
     fn new(scope: Scope, now: Time) -> Self {
         let interval = HEARTBEAT_INTERVAL;
-        Self { scope, master: Master::new(now), sequence: 0, interval, transfer: None, error: None }
-    }
-}
-
-impl Receiving {
-    fn new(port: u16, now: Time) -> Self {
-        let (backup, probe) = (Backup::default(), ReceiverProbe::new(port, now));
-        Self { backup, probe, has_receiver: true, last_report: None, last_report_at: Time::ZERO }
-    }
-
-    fn check_kernel(&mut self, now: Time) {
-        let problem = self.probe.check(now);
-        let had_receiver =
-            std::mem::replace(&mut self.has_receiver, !matches!(problem, Some(Problem::NoReceiver)));
-        match problem {
-            Some(Problem::Drops) => self.backup.on_local_loss(),
-            None if had_receiver => {}
-            _ => self.backup.forget_masters(),
+        Self {
+            scope,
+            master: Master::new(now),
+            sequence: 0,
+            interval,
+            transfer: None,
+            error: None,
+            next_reading: now,
         }
     }
 }

@@ -9,8 +9,10 @@ use lvs_core::rate_limit::RateLimiter;
 use lvs_core::time::Time;
 use lvs_protocol::vrrpd::ConnectionSync;
 
+use super::backup_role::Receiving;
 use super::role::Plan;
 use super::worker::Worker;
+use crate::peers::kernel::refresh_period::RefreshPeriod;
 use crate::peers::services::Site;
 use crate::peers::threads::{self, Shared};
 use crate::report::connection_sync::{Condition, SyncStatus};
@@ -30,6 +32,9 @@ pub(in crate::peers) struct Resync {
     worker: Option<(Sender<()>, JoinHandle<()>)>,
     status: Shared<SyncStatus>,
     site: Shared<Site>,
+    /// The thread's latest decision as a master. The event loop applies it, because handovers change the same sysctl.
+    needs_refresh_period: Shared<bool>,
+    refresh_period: RefreshPeriod,
     /// When [`Self::apply`] must be called.
     pub(in crate::peers) deadline: Option<Time>,
     error_log: RateLimiter,
@@ -45,9 +50,13 @@ impl Resync {
 
     /// Stops the worker thread if its settings or role have changed, and starts one if `plan` needs it.
     pub(in crate::peers) fn apply(&mut self, plan: Option<Plan>, site: impl FnOnce() -> Site, now: Time) {
-        if plan.as_ref().is_some_and(|plan| plan.scope.is_some()) {
+        if plan.is_some() {
             *self.site.lock() = site();
         }
+        let is_master = plan.as_ref().is_some_and(|plan| plan.scope.is_some());
+        let is_needed = is_master && *self.needs_refresh_period.lock();
+        self.refresh_period.update(is_needed);
+
         if plan != self.plan {
             (self.plan, self.worker, self.settled_at) = (plan, None, now + SETTLE_TIME);
             let is_down = self.plan.as_ref().is_some_and(|plan| plan.link.is_none());
@@ -60,7 +69,7 @@ impl Resync {
         if !is_settled || self.worker.as_ref().is_some_and(|(_, thread)| !thread.is_finished()) {
             return;
         }
-        if let Err(e) = self.start_worker() {
+        if let Err(e) = self.start_worker(now) {
             let error = format!("cannot start the resynchronization: {e}");
             if self.error_log.pass(now).is_some() {
                 log::warn!("lvs_sync_daemon: {error}; idle connections may not survive a failover");
@@ -69,14 +78,17 @@ impl Resync {
         }
     }
 
-    fn start_worker(&mut self) -> io::Result<()> {
+    fn start_worker(&mut self, now: Time) -> io::Result<()> {
         let Some(plan @ Plan { link: Some(link), .. }) = &self.plan else { return Ok(()) };
         if plan.scope.is_none() && !plan.is_backup {
             return Ok(());
         }
         let (stop_sender, stop) = mpsc::channel();
-        let worker = Worker::open(plan.clone(), *link, self.status.share(), self.site.share(), stop)?;
-        self.worker = Some((stop_sender, threads::spawn("resync", || worker.run())?));
+        let (status, site) = (self.status.share(), self.site.share());
+        let worker =
+            Worker::open(plan.clone(), *link, status, site, self.needs_refresh_period.share(), stop)?;
+        let receiving = if plan.is_backup { Some(Receiving::open(plan, now)?) } else { None };
+        self.worker = Some((stop_sender, threads::spawn("resync", || worker.run(receiving))?));
         Ok(())
     }
 
