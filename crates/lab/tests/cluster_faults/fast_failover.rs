@@ -166,7 +166,7 @@ fn paused_server_keeps_its_connections() {
     let _master = start_master(&site, 100);
     let clients = start_clients(&site);
     // This is long enough for all attempts of a check to fail.
-    pause_machine(&site.servers[0].host, 7 * SECONDS, DROP);
+    pause_machine(&site.servers[0].host, 13 * SECONDS, DROP);
     wait_until_served(&clients);
     assert_eq!(clients.finish().broken, 0);
 }

@@ -166,7 +166,7 @@ fn vip_leaves_a_master_that_alone_sees_slow_servers() {
 
 #[test]
 fn manual_turns_it_on_while_all_health_pages_fail() {
-    let mut site = start(Checker::NoFailOpen);
+    let mut site = start(Checker::Readme);
     set_all(&site, Condition::HealthPageFails);
     wait_for_kept(&site, 1);
     let report = site.directors[0].host.run("lvs-doctor --json").stdout;

@@ -20,7 +20,7 @@ pub(crate) enum Scenario {
     ThreeHang,
     PeakWlc,
     PeakPersistent,
-    PeakPersistentRetries,
+    PeakPersistentTimeout,
     PeakFastRecipe,
     PeakWithRetry,
     PeakAddedServer,
@@ -38,7 +38,7 @@ impl Scenario {
             Self::Peak
             | Self::PeakWlc
             | Self::PeakPersistent
-            | Self::PeakPersistentRetries
+            | Self::PeakPersistentTimeout
             | Self::PeakFastRecipe
             | Self::PeakWithRetry => peak(&mut site),
             Self::PeakAddedServer => peak_with_added_server(&mut site),
@@ -56,7 +56,7 @@ impl Scenario {
     }
 
     pub(crate) fn is_persistent(self) -> bool {
-        self.settings().variant == Variant::Persistent
+        matches!(self.settings().variant, Variant::Persistent | Variant::Sticky)
     }
 
     fn settings(self) -> Settings {
@@ -64,10 +64,7 @@ impl Scenario {
         match self {
             Self::PeakWlc => settings.scheduler = "wlc",
             Self::PeakPersistent => settings.variant = Variant::Persistent,
-            Self::PeakPersistentRetries => {
-                settings.variant = Variant::Persistent;
-                settings.check_retries = Some(7);
-            }
+            Self::PeakPersistentTimeout => settings.variant = Variant::Sticky,
             Self::PeakFastRecipe => settings.variant = Variant::FastFailover,
             Self::PeakWithRetry => settings.retries = 1,
             Self::PeakAddedServer => settings.has_spare = true,

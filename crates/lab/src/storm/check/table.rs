@@ -114,12 +114,35 @@ fn check_weights(
                 allowed.insert((has_quorum, with_last));
             }
         }
-        allowed.insert((has_quorum, weights));
+        for weights in with_failed_drains(expected, service, &cases, weights) {
+            allowed.insert((has_quorum, weights));
+        }
     }
     let actual = (status.quorum, weights(expected, service, entry));
     Invariant::Table.require(allowed.contains(&actual), || {
         format!("{service} on {director} has (quorum, weights) {actual:?}, expected one of {allowed:?}")
     })
+}
+
+/// Returns `weights`, and its variants in which `--reset-after` has spared failed servers because they are drained.
+fn with_failed_drains(
+    expected: &Expected,
+    service: VirtualService,
+    cases: &[ServerCase],
+    weights: Weights,
+) -> Vec<Weights> {
+    let settings = &expected.settings;
+    let mut variants = vec![weights];
+    for case in cases {
+        let is_drained = case.drain == Some(DrainMode::Graceful) && case.manual != ManualChange::Deleted;
+        if settings.has_reset_after() && is_drained && !expected.is_up(case.server) {
+            for mut variant in variants.clone() {
+                variant.insert(service.endpoint(settings.host_of(case.server)).to_string(), 0);
+                variants.push(variant);
+            }
+        }
+    }
+    variants
 }
 
 /// Returns true if the failed servers, drains and manual changes allow a service to be below its quorum.

@@ -138,6 +138,7 @@ pub(super) const KNOBS: &[Knob] = &[
     knob("closed", &["0", "0", "0", "0", "2000", "2000", "20000", "100000"], FIXED),
     // The directors follow the manual's fast recipe.
     knob("fast-failover", &["0", "0", "1"], FIXED),
+    // tcpcheck has `--timeout 1s --fail-open` in place of the README's `--reset-after`.
     knob("fail-open", EVEN, FIXED),
 ];
 
@@ -340,9 +341,15 @@ impl Settings {
         if self.is_on("fast-failover") { "mh" } else { self.text("scheduler") }
     }
 
+    /// Returns true if a failed server first gets weight 0, and is removed later.
+    pub(crate) fn has_reset_after(&self) -> bool {
+        self.layout() == Layout::Rules && !self.is_on("fail-open")
+    }
+
     /// Returns true if a failed server stays in the table with weight 0. `--quiescent` skips persistent services.
     pub(crate) fn keeps_failed_servers(&self) -> bool {
-        self.is_on("inhibit") || (self.is_on("fast-failover") && !self.is_on("persistence"))
+        let is_quiescent = self.is_on("fast-failover") && !self.is_on("persistence");
+        self.is_on("inhibit") || (is_quiescent && !self.has_reset_after())
     }
 
     pub(crate) fn has_sorry_server(&self) -> bool {
