@@ -29,6 +29,10 @@ const THINK_TIME: Duration = SECONDS;
 /// Ports are used in turn, because a client that reuses one would meet its old IPVS entry.
 const FIRST_PORT: usize = 1024;
 const PORT_COUNT: usize = 60_000;
+/// A proxy uses each of its ports again after this time.
+pub const PORT_REUSE_INTERVAL: Duration = Duration::from_secs(2);
+/// How long a proxy waits. That allows for a second SYN, and frees the port before its next turn.
+const PROXY_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// What a client does with its connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,9 +43,15 @@ pub enum Usage {
     KeepAlive,
     /// Sends five requests, one second apart.
     Busy,
+    /// Like [`Usage::Closing`], but from a port that still has an IPVS entry, as a busy proxy does.
+    Proxy,
 }
 
 impl Usage {
+    fn timeout(self) -> Duration {
+        if self == Self::Proxy { PROXY_TIMEOUT } else { TIMEOUT }
+    }
+
     fn requests(self) -> u32 {
         if self == Self::Busy { 5 } else { 1 }
     }
@@ -68,6 +78,15 @@ pub struct Load {
     pub usage: Usage,
     /// Selects the first port and the jitter.
     pub seed: u64,
+}
+
+impl Load {
+    fn port_count(&self) -> usize {
+        match self.usage {
+            Usage::Proxy => (PORT_REUSE_INTERVAL * self.rate).as_secs() as usize,
+            _ => PORT_COUNT,
+        }
+    }
 }
 
 /// The numbers of connections that did not get all of their responses.
@@ -194,7 +213,7 @@ impl EventLoop {
                 self.handle_deadline(number);
             }
             if is_opening && next_open <= self.now {
-                self.open(opened, (FIRST_PORT + (port_offset + opened) % PORT_COUNT) as u16)?;
+                self.open(opened, (FIRST_PORT + (port_offset + opened) % self.load.port_count()) as u16)?;
                 opened += 1;
                 // Without jitter, round robin could send each of two interleaved loads to one server.
                 next_open = start + interval * opened as u32 + interval * rng.below(100) as u32 / 100;
@@ -205,16 +224,13 @@ impl EventLoop {
 
     fn open(&mut self, number: usize, port: u16) -> io::Result<()> {
         let Load { service, sources, .. } = &self.load;
-        let socket = Socket::new(Domain::for_address(*service), Type::STREAM.nonblocking(), None)?;
-        socket.bind(&SocketAddr::new(sources[number % sources.len()], port).into())?;
-        // The connection is in progress. The first write reports any error.
-        let _ = socket.connect(&(*service).into());
+        let socket = connect_from(SocketAddr::new(sources[number % sources.len()], port), *service)?;
         self.poll.add(&socket, number as u64, Interest::Write)?;
         let request = Request { at: self.now, took: MAX_LATENCY, answer: Err("no response".to_owned()) };
         lock(&self.shared).requests.push(request);
         let connection =
             Connection { number, socket, state: State::Connecting, deadline: self.now, responses: 0 };
-        self.enter(connection, State::Connecting, TIMEOUT);
+        self.enter(connection, State::Connecting, self.load.usage.timeout());
         Ok(())
     }
 
@@ -256,7 +272,7 @@ impl EventLoop {
 
     fn send_request(&mut self, mut connection: Connection) {
         match connection.socket.write_all(NAME_REQUEST) {
-            Ok(()) => self.enter(connection, State::AwaitingResponse, TIMEOUT),
+            Ok(()) => self.enter(connection, State::AwaitingResponse, self.load.usage.timeout()),
             Err(_) => self.losses.broken += 1,
         }
     }
@@ -279,6 +295,24 @@ impl EventLoop {
         let connection = self.connections.remove(&number)?;
         self.deadlines.remove(&(connection.deadline, number));
         Some(connection)
+    }
+}
+
+/// Starts a nonblocking connection, whose first read or write reports any failure. The port may have been used
+/// before. If its last connection is still closing, the kernel chooses another one.
+///
+/// # Errors
+/// Fails if the host lacks the source address, or has no free descriptor.
+pub fn connect_from(source: SocketAddr, service: SocketAddr) -> io::Result<Socket> {
+    let socket = Socket::new(Domain::for_address(service), Type::STREAM.nonblocking(), None)?;
+    socket.set_reuse_address(true)?;
+    socket.bind(&source.into())?;
+
+    match socket.connect(&service.into()) {
+        Err(error) if error.kind() == ErrorKind::AddrNotAvailable && source.port() != 0 => {
+            connect_from(SocketAddr::new(source.ip(), 0), service)
+        }
+        _ => Ok(socket),
     }
 }
 
