@@ -32,6 +32,8 @@ pub enum Fault {
     ServerCrashes,
     /// A real server's application crashes, measured for the clients that persistence binds to that server.
     PersistentClientsFail,
+    /// A real server's application crashes, measured for a proxy that reuses its ports.
+    ProxyFails,
     /// The crashed real server is removed from the IPVS table.
     ServerRemoved,
     /// The restarted real server is added back to the IPVS table.
@@ -101,6 +103,7 @@ pub fn limit(plan: &Plan, service: &Service, server: Option<usize>, fault: Fault
     let Some(director) = plan.directors.first() else { return Limit::never("there is no director") };
     match (fault, server, &service.backend) {
         (Fault::ApplicationCrashes, ..) => application_limit(plan, service),
+        (Fault::ProxyFails, ..) => limit(plan, service, server, Fault::ServerCrashes),
         (Fault::PersistentClientsFail, Some(index), Backend::Servers(n, servers)) => {
             let all = &director.config.virtual_servers[*n];
             if *all.real_servers[index].inhibit_on_failure {

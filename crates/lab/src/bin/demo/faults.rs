@@ -12,6 +12,7 @@ use lvs_core::time::Time;
 
 use crate::connection_survival::OpenConnections;
 use crate::console::{Paint, Verbosity};
+use crate::proxy::Proxy;
 use crate::readme_cluster;
 use crate::report::Span;
 use crate::simulation::{Clients, Setup, Simulation};
@@ -113,6 +114,7 @@ fn crash_servers(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
         return Vec::new();
     }
     sim.console.step("The application on a real server crashes and is restarted");
+    let proxy = Proxy::start(sim, victims[0].service);
     let mut clients = start_new_clients(sim, &victims);
     let begin = apply_to_victims(
         sim,
@@ -130,6 +132,9 @@ fn crash_servers(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
         record_table_changes(sim, &victims, &mut removed_at, false) || is_never_removed
     });
     rows.extend(persistent_client_rows(sim, &victims, begin));
+    if let Some(proxy) = proxy {
+        rows.push(proxy_row(sim, &proxy, &victims[0], begin));
+    }
     rows.extend(table_update_rows(sim, &victims, Fault::ServerRemoved, begin.0, &removed_at));
     sim.show_table(Verbosity::Details);
     sim.show_diagnosis();
@@ -150,6 +155,19 @@ fn crash_servers(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
         ),
     );
     rows
+}
+
+fn proxy_row(
+    sim: &mut Simulation<'_>,
+    proxy: &Proxy,
+    victim: &Victim,
+    (begin, failed_at): InjectionTime,
+) -> Row {
+    sim.watch(OBSERVATION_TIME, |_| proxy.outage_since(failed_at).1.is_some());
+
+    let (traffic, time) = proxy.outage_since(failed_at);
+    let span = time.map(|time| sim.span(begin, failed_at + time));
+    row(victim.service, Fault::ProxyFails, victim_limit(sim, victim, Fault::ProxyFails), span, &traffic)
 }
 
 /// Measures the outage of clients that persistence binds to a dead real server. It lasts until the server is removed.
@@ -239,7 +257,7 @@ fn apply_to_victims(
 }
 
 /// Records when each victim is removed from the master's table or, with `is_back`, restored. Returns true once all
-/// are. With `inhibit_on_failure`, weight 0 counts as removed.
+/// are. With `inhibit_on_failure` or the README's `--reset-after`, weight 0 counts as removed.
 fn record_table_changes(
     sim: &Simulation<'_>,
     victims: &[Victim],
@@ -250,7 +268,8 @@ fn record_table_changes(
     for (victim, time) in victims.iter().zip(times.iter_mut()).filter(|(_, time)| time.is_none()) {
         let (service, server) = victim.server;
         let weight = sim.cluster.weight(sim.holder(victim.service), service, server);
-        let is_inhibited = *services[service].real_servers[server].inhibit_on_failure;
+        let is_inhibited =
+            sim.setup == Setup::Readme || *services[service].real_servers[server].inhibit_on_failure;
         let has_left = weight.is_none() || weight == Some(0) && is_inhibited;
         *time = (if is_back { weight > Some(0) } else { has_left }).then(clock::now);
     }

@@ -7,6 +7,7 @@ mod config_files;
 mod connection_survival;
 mod console;
 mod faults;
+mod proxy;
 mod readme_cluster;
 mod report;
 mod roll;

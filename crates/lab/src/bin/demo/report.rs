@@ -78,8 +78,9 @@ impl Row {
         match self.fault {
             Fault::ServerCrashes => "real server crash: new clients fail for",
             Fault::PersistentClientsFail => "  persistent clients fail for",
-            Fault::ServerRemoved => "  server removed from the table after",
-            Fault::ServerReturns => "  server restarted: back in the table after",
+            Fault::ProxyFails => "  a proxy that reuses its ports fails for",
+            Fault::ServerRemoved => "  server out of service after",
+            Fault::ServerReturns => "  server restarted: back in service after",
             Fault::ServerHostDown => "real server host down: new clients fail for",
             Fault::ApplicationCrashes => "application crash: service down for",
             Fault::MasterLost => "master fails: service down for",

@@ -39,6 +39,8 @@ pub(crate) struct ClientRates {
     pub(crate) steady: [u32; 2],
     /// New clients per second while a real server is down.
     pub(crate) new: u32,
+    /// Connections per second of a proxy that reuses its ports while a real server crashes, if there is one.
+    pub(crate) proxy: Option<u32>,
     /// The polling interval.
     pub(crate) poll_interval: Duration,
     /// The factor by which client timeouts and request intervals are stretched.
@@ -48,12 +50,12 @@ pub(crate) struct ClientRates {
 impl ClientRates {
     /// The rates for a single cluster on the lab's CPU.
     pub(crate) const SINGLE: Self =
-        Self { steady: [60, 30], new: 10, poll_interval: Duration::from_millis(100), slow: 1.0 };
+        Self { steady: [60, 30], new: 10, proxy: None, poll_interval: Duration::from_millis(100), slow: 1.0 };
     /// The rates for the README's cluster, whose short outages could fall between two of fewer new clients.
-    pub(crate) const README: Self = Self { new: 30, ..Self::SINGLE };
+    pub(crate) const README: Self = Self { new: 30, proxy: Some(20), ..Self::SINGLE };
     /// The rates for one of several concurrent clusters.
     pub(crate) const CONCURRENT: Self =
-        Self { steady: [8, 8], new: 3, poll_interval: Duration::from_millis(300), slow: 4.0 };
+        Self { steady: [8, 8], new: 3, proxy: None, poll_interval: Duration::from_millis(300), slow: 4.0 };
 }
 
 /// The request timeout of a steady client on an idle machine.

@@ -14,7 +14,7 @@ const MAX_SECTION: usize = 30;
 
 /// The faults in the order of the simulation: the heading of each section, and the measurements that it shows.
 const SECTIONS: [(&str, &[Fault]); 6] = [
-    ("server crash", &[Fault::ServerCrashes, Fault::PersistentClientsFail]),
+    ("server crash", &[Fault::ServerCrashes, Fault::PersistentClientsFail, Fault::ProxyFails]),
     ("app crash", &[Fault::ApplicationCrashes]),
     ("host down", &[Fault::ServerHostDown]),
     ("master fails", &[Fault::MasterLost]),
