@@ -36,6 +36,9 @@ impl Cell {
             }
         }
         let mut remarks = Vec::new();
+        if !clients.has_failures && site.clients.proxy_fails() {
+            remarks.push("proxy fails".to_owned());
+        }
         let later = site.clients.sample();
         if later != clients {
             remarks.push(format!("then {later}"));

@@ -1,4 +1,4 @@
-//! The clients. Each connection has a new address, so that persistence and hashing hide no server.
+//! The clients. Most have a new address, so that persistence and hashing hide no server. A proxy reuses its ports.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -6,10 +6,10 @@ use std::io::Read;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use lab::tools::keep_alive_clients::connect_from;
 use lab::tools::traffic::nth;
 use lab::{Host, Lab, pause};
 use lvs_core::addr::Prefix;
-use socket2::{Domain, Socket, Type};
 
 use crate::machine::connect_host;
 use crate::setup::{GATEWAY, Setup};
@@ -21,6 +21,15 @@ const SOURCE_PORT: u16 = 40_000;
 const SAMPLE_SIZE: usize = 24;
 /// The number of clients per service and check interval in the background traffic.
 const CLIENTS_PER_INTERVAL: usize = 2;
+/// The number of ports from which the proxy connects to each service.
+const PROXY_PORTS: u16 = 6;
+
+/// The two ends of a client's connection.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Flow {
+    pub(crate) source: SocketAddr,
+    pub(crate) service: SocketAddr,
+}
 
 /// Returns the clients' network in the family of `address`.
 fn network(address: IpAddr) -> Prefix {
@@ -53,6 +62,7 @@ pub(crate) struct Clients<'a> {
     setup: &'a Setup,
     gateway: Host,
     used_addresses: u32,
+    proxy: Vec<Flow>,
 }
 
 impl<'a> Clients<'a> {
@@ -60,7 +70,7 @@ impl<'a> Clients<'a> {
         let gateway = connect_host(lab, setup, GATEWAY);
         gateway.ok(&format!("ip route add local {} dev lo", network(setup.vip)));
         gateway.write("/proc/sys/net/ipv6/ip_nonlocal_bind", "1");
-        Self { setup, gateway, used_addresses: 0 }
+        Self { setup, gateway, used_addresses: 0, proxy: Vec::new() }
     }
 
     /// Sends light traffic for this many check intervals.
@@ -78,35 +88,67 @@ impl<'a> Clients<'a> {
         self.gateway.clone().on_net(|| self.request(SAMPLE_SIZE))
     }
 
-    fn request(&mut self, clients_per_service: usize) -> Sample {
-        let mut sockets = Vec::new();
-        for service in &self.setup.services {
-            for _ in 0..clients_per_service {
-                sockets.push(self.connect(SocketAddr::new(self.setup.vip, service.port)));
+    /// Gives the setup's proxy, if it has one, a new address, and an IPVS entry for each of its ports.
+    pub(crate) fn restart_proxy(&mut self) {
+        if !self.setup.has_proxy() {
+            return;
+        }
+
+        self.proxy.clear();
+        for mut flow in self.new_flows(1) {
+            for offset in 0..PROXY_PORTS {
+                flow.source.set_port(SOURCE_PORT + offset);
+                self.proxy.push(flow);
             }
         }
-        pause(TIMEOUT);
-        let mut sample = Sample::default();
-        for mut socket in sockets {
-            let mut name = [0; 16];
-            match socket.read(&mut name) {
-                Ok(0) | Err(_) => sample.has_failures = true,
-                Ok(length) => {
-                    sample.servers.insert(String::from_utf8_lossy(&name[..length]).into_owned());
-                }
-            }
-        }
-        sample
+        self.visit(&self.proxy);
     }
 
-    fn connect(&mut self, service: SocketAddr) -> Socket {
-        self.used_addresses += 1;
-        let source = SocketAddr::new(nth(network(service.ip()), self.used_addresses), SOURCE_PORT);
-        let socket = Socket::new(Domain::for_address(service), Type::STREAM.nonblocking(), None);
-        let socket = socket.expect("a socket");
-        socket.bind(&source.into()).expect("a client's address");
-        // The connection is in progress. If it fails, so does the read.
-        let _ = socket.connect(&service.into());
-        socket
+    /// Connects from each port of the proxy again, and returns true if one gets no response.
+    pub(crate) fn proxy_fails(&self) -> bool {
+        self.setup.has_proxy() && self.visit(&self.proxy).contains(&None)
     }
+
+    /// Returns flows from addresses that no client has used yet.
+    pub(crate) fn new_flows(&mut self, clients_per_service: usize) -> Vec<Flow> {
+        let vip = self.setup.vip;
+        let mut flows = Vec::new();
+        for service in &self.setup.services {
+            for _ in 0..clients_per_service {
+                self.used_addresses += 1;
+                let source = SocketAddr::new(nth(network(vip), self.used_addresses), SOURCE_PORT);
+                flows.push(Flow { source, service: SocketAddr::new(vip, service.port) });
+            }
+        }
+        flows
+    }
+
+    /// Connects once for each flow, and returns the server that has responded to it, if any.
+    pub(crate) fn visit(&self, flows: &[Flow]) -> Vec<Option<String>> {
+        self.gateway.on_net(|| responses(flows))
+    }
+
+    fn request(&mut self, clients_per_service: usize) -> Sample {
+        let servers = responses(&self.new_flows(clients_per_service));
+        Sample { has_failures: servers.contains(&None), servers: servers.into_iter().flatten().collect() }
+    }
+}
+
+/// Like [`Clients::visit`], for a thread that is already in the gateway's network namespace.
+fn responses(flows: &[Flow]) -> Vec<Option<String>> {
+    let mut sockets = Vec::new();
+    for flow in flows {
+        sockets.push(connect_from(flow.source, flow.service).expect("a client's socket"));
+    }
+    pause(TIMEOUT);
+
+    let mut servers = Vec::new();
+    for mut socket in sockets {
+        let mut name = [0; 16];
+        servers.push(match socket.read(&mut name) {
+            Ok(0) | Err(_) => None,
+            Ok(length) => Some(String::from_utf8_lossy(&name[..length]).into_owned()),
+        });
+    }
+    servers
 }

@@ -97,6 +97,7 @@ impl Event {
             Self::ServerCrashes => site.machine(servers[0]).application = None,
             Self::ServerReboots => {
                 site.power_off(servers[0]);
+                site.wait_for_timeouts();
                 site.clients.run(OUTAGE_INTERVALS);
                 site.power_on(servers[0], None)?;
             }
@@ -111,6 +112,10 @@ impl Event {
             Self::MasterLosesServers => set_can_serve(site, A, false),
             Self::MasterLosesPower => site.power_off(A),
             Self::BootWithoutTable(mistake) => site.power_on(A, Some(mistake))?,
+        }
+
+        if matches!(self, Self::ServerLosesVip | Self::AllServersLoseVip | Self::MasterLosesServers) {
+            site.wait_for_timeouts();
         }
         site.settle();
         Ok(None)
@@ -204,6 +209,7 @@ fn set_can_serve(site: &mut Site, director: Node, can_serve: bool) {
 
 fn release_to_useless_backup(site: &mut Site) -> String {
     set_can_serve(site, B, false);
+    site.wait_for_timeouts();
     site.settle();
     let status = site.run(A, "vrrpd release --require-successor").expect("a has power");
     site.settle();

@@ -114,8 +114,11 @@ impl<'a> Machine<'a> {
         units::write_options(&self.host, &tcpcheck, &adapt(&setup.vrrpd_options, self.node));
 
         if setup.kind == Kind::Rules {
-            let rules = if mistake == Some(Mistake::EmptyRules) { String::new() } else { setup.rules() };
-            self.install(RULES_FILE, &rules);
+            match mistake {
+                Some(Mistake::EmptyRules) => self.install(RULES_FILE, ""),
+                None if setup.is_built_from_shell => self.type_rules(),
+                _ => self.install(RULES_FILE, &setup.rules()),
+            }
             if setup.servers().contains(&self.node) {
                 self.host.write("/proc/sys/net/ipv4/vs/backup_only", "1");
             }
@@ -128,6 +131,12 @@ impl<'a> Machine<'a> {
             }
         }
         self.start_unit("vrrpd")
+    }
+
+    fn type_rules(&self) {
+        for arguments in self.setup.rules().lines().chain(["save"]) {
+            self.host.ok(&programs::resolve(&format!("ipvsctl {arguments}")));
+        }
     }
 
     fn start_unit(&mut self, unit: &str) -> Result<(), Rejected> {

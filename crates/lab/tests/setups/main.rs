@@ -85,8 +85,13 @@ fn twins() {
 }
 
 #[test]
-fn without_fail_open() {
-    verify(&Setup::without_fail_open());
+fn fail_open() {
+    verify(&Setup::fail_open());
+}
+
+#[test]
+fn classic() {
+    verify(&Setup::classic());
 }
 
 #[test]

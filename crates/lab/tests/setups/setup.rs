@@ -6,9 +6,15 @@ use std::time::Duration;
 use lab::SECONDS;
 use lab::fixtures::example_cluster::{CONFIG, VIP};
 use lab::fixtures::manual::{between, block};
-use lab::fixtures::readme_setup::{FAST_SERVICE, RULES_FILE, fast_options, fast_tuning, readme_options};
+use lab::fixtures::readme_setup::{
+    FAIL_OPEN_OPTIONS, FAST_SERVICE, RESET_OPTION, RULES_FILE, STICKY_OPTION, fast_options, fast_tuning,
+    readme_options,
+};
 
 use crate::programs;
+
+const DEFAULT_TIMEOUT_SECONDS: usize = 3;
+const CHECK_ATTEMPTS: usize = 3;
 
 /// A machine's name, and the last part of its addresses.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,10 +29,10 @@ pub(crate) const B: Node = Node { name: "b", number: 101 };
 pub(crate) const DIRECTORS: [Node; 2] = [A, B];
 /// Every machine's default gateway, which has the addresses of the clients.
 pub(crate) const GATEWAY: Node = Node { name: "gateway", number: 1 };
-const S1: Node = Node { name: "s1", number: 109 };
-const S2: Node = Node { name: "s2", number: 110 };
-const S3: Node = Node { name: "s3", number: 102 };
-const S4: Node = Node { name: "s4", number: 103 };
+pub(crate) const S1: Node = Node { name: "s1", number: 109 };
+pub(crate) const S2: Node = Node { name: "s2", number: 110 };
+pub(crate) const S3: Node = Node { name: "s3", number: 102 };
+pub(crate) const S4: Node = Node { name: "s4", number: 103 };
 /// A server that no setup has at its start.
 pub(crate) const SPARE: Node = Node { name: "spare", number: 104 };
 
@@ -59,6 +65,14 @@ pub(crate) enum Kind {
 pub(crate) struct Service {
     pub(crate) port: u16,
     pub(crate) servers: Vec<Node>,
+    /// What follows `-s` in the service's rule.
+    scheduling: &'static str,
+}
+
+impl Service {
+    fn new(port: u16, servers: &[Node]) -> Self {
+        Self { port, servers: servers.to_vec(), scheduling: "rr" }
+    }
 }
 
 /// The configuration of a pair and its servers. Its texts are those of director a; see [`adapt`].
@@ -67,7 +81,8 @@ pub(crate) struct Setup {
     pub(crate) kind: Kind,
     pub(crate) vip: IpAddr,
     pub(crate) services: Vec<Service>,
-    pub(crate) scheduler: &'static str,
+    /// Whether the admin types the rules as commands and saves them, instead of writing the file.
+    pub(crate) is_built_from_shell: bool,
     pub(crate) tcpcheck_options: String,
     pub(crate) vrrpd_options: String,
     pub(crate) keepalived_conf: Option<String>,
@@ -89,8 +104,8 @@ impl Setup {
             name: "twins",
             kind: Kind::Rules,
             vip: VIP.parse().expect("an address"),
-            services: vec![Service { port: 80, servers: vec![S1, S2] }],
-            scheduler: "rr",
+            services: vec![Service::new(80, &[S1, S2])],
+            is_built_from_shell: false,
             tcpcheck_options: readme_options("TCPCHECK_OPTIONS").replace("https:", "http:"),
             vrrpd_options: readme_options("VRRPD_OPTIONS"),
             keepalived_conf: None,
@@ -102,11 +117,28 @@ impl Setup {
         }
     }
 
-    pub(crate) fn without_fail_open() -> Self {
+    pub(crate) fn fail_open() -> Self {
         let twins = Self::twins();
         Self {
-            name: "without_fail_open",
-            tcpcheck_options: twins.tcpcheck_options.replace(" --fail-open", ""),
+            name: "fail_open",
+            tcpcheck_options: twins.tcpcheck_options.replace(RESET_OPTION, FAIL_OPEN_OPTIONS),
+            ..twins
+        }
+    }
+
+    /// The services of the classic runbook, which has sticky sessions and no health page, on the README's directors.
+    pub(crate) fn classic() -> Self {
+        let twins = Self::twins();
+        let check = format!("--check http://{VIP}/healthz");
+        Self {
+            name: "classic",
+            services: vec![
+                Service { port: 443, servers: vec![S1, S2], scheduling: "sh -p 3600" },
+                Service { port: 7885, servers: vec![S3, S4], scheduling: "rr -p 3600" },
+            ],
+            is_built_from_shell: true,
+            tcpcheck_options: twins.tcpcheck_options.replace(&check, STICKY_OPTION),
+            health_port: None,
             ..twins
         }
     }
@@ -126,8 +158,10 @@ impl Setup {
         let twins = Self::twins();
         Self {
             name: "fast_failover",
-            scheduler: between(&FAST_SERVICE, " -s ", "\n"),
-            tcpcheck_options: format!("{} {}", twins.tcpcheck_options, fast_options("TCPCHECK_OPTIONS")),
+            services: vec![Service {
+                scheduling: between(&FAST_SERVICE, " -s ", "\n"),
+                ..Service::new(80, &[S1, S2])
+            }],
             vrrpd_options: format!("{} {}", twins.vrrpd_options, fast_options("VRRPD_OPTIONS")),
             tuning: Some(fast_tuning()),
             ..twins
@@ -137,8 +171,10 @@ impl Setup {
     pub(crate) fn database() -> Self {
         Self {
             name: "database",
-            services: vec![Service { port: 3306, servers: vec![S1, S2] }],
-            tcpcheck_options: rules_with(&format!("--check {VIP}:3306=http://:9200/ --via vip")),
+            services: vec![Service::new(3306, &[S1, S2])],
+            tcpcheck_options: format!(
+                "--rules {RULES_FILE} --check {VIP}:3306=http://:9200/ --via vip --interval 1s --reset-after 0"
+            ),
             health_port: Some(9200),
             ..Self::twins()
         }
@@ -183,7 +219,7 @@ impl Setup {
     pub(crate) fn serving_directors() -> Self {
         Self {
             name: "serving_directors",
-            services: vec![Service { port: 80, servers: vec![S1, S2, A, B] }],
+            services: vec![Service::new(80, &[S1, S2, A, B])],
             tcpcheck_options: rules_with("--via vip"),
             health_port: None,
             listens_only_on_vip: true,
@@ -208,10 +244,7 @@ impl Setup {
         Self {
             name: "drop_in",
             kind: Kind::DropIn,
-            services: vec![
-                Service { port: 443, servers: vec![S1, S2] },
-                Service { port: 7885, servers: vec![S3, S4] },
-            ],
+            services: vec![Service::new(443, &[S1, S2]), Service::new(7885, &[S3, S4])],
             tcpcheck_options: String::new(),
             vrrpd_options: String::new(),
             keepalived_conf: Some(CONFIG.to_owned()),
@@ -227,7 +260,7 @@ impl Setup {
             name: "floating_ip",
             kind: Kind::FloatingIp,
             vip: IpAddr::from([192, 168, 15, 50]),
-            services: vec![Service { port: 443, servers: vec![A, B] }],
+            services: vec![Service::new(443, &[A, B])],
             tcpcheck_options: String::new(),
             vrrpd_options: "--follow-checks".to_owned(),
             keepalived_conf: Some(conf.replace("tcpcheck", &programs::resolve("tcpcheck"))),
@@ -235,6 +268,24 @@ impl Setup {
             check_interval: 2 * SECONDS,
             ..Self::twins()
         }
+    }
+
+    /// Returns true if the clients include a proxy. One setup without `--reset-after` shows what that option prevents.
+    pub(crate) fn has_proxy(&self) -> bool {
+        self.tcpcheck_options.contains("--reset-after") || self.tcpcheck_options.contains(FAIL_OPEN_OPTIONS)
+    }
+
+    /// Returns how many check intervals longer a silent server stays in service than with `--timeout 1s`.
+    pub(crate) fn extra_timeout_intervals(&self) -> usize {
+        if self.kind != Kind::Rules {
+            return 0;
+        }
+
+        let mut seconds = DEFAULT_TIMEOUT_SECONDS;
+        if self.tcpcheck_options.contains("--timeout") {
+            seconds = between(&self.tcpcheck_options, "--timeout ", "s").parse().expect("whole seconds");
+        }
+        CHECK_ATTEMPTS * (seconds - 1)
     }
 
     /// Returns the machines that run the application. Events that affect one server take the first.
@@ -250,9 +301,9 @@ impl Setup {
     /// Returns the text of the rules file.
     pub(crate) fn rules(&self) -> String {
         let mut rules = String::new();
-        for Service { port, servers } in &self.services {
+        for Service { port, servers, scheduling } in &self.services {
             let service = SocketAddr::new(self.vip, *port);
-            rules += &format!("-A -t {service} -s {}\n", self.scheduler);
+            rules += &format!("-A -t {service} -s {scheduling}\n");
             for &server in servers {
                 let server = SocketAddr::new(self.address(server), *port);
                 rules += &format!("-a -t {service} -r {server} -g -w 1\n");

@@ -12,7 +12,7 @@ use crate::programs;
 use crate::setup::{A, B, DIRECTORS, Kind, Node, Setup};
 
 /// The number of check intervals within which every setup must have reacted to an event. The slowest reactions, the
-/// removal of a silent server and the failover that may follow, take up to ten.
+/// removal of a silent server and the failover that may follow, take up to ten with `--timeout 1s`.
 pub(crate) const SETTLE_INTERVALS: usize = 12;
 /// The number of check intervals in which new directors check every server and find each other.
 const STARTUP_INTERVALS: usize = 4;
@@ -94,6 +94,11 @@ impl<'a> Site<'a> {
         self.clients.run(SETTLE_INTERVALS);
     }
 
+    /// Sends traffic for the time that a longer timeout adds to the reaction to a silent server.
+    pub(crate) fn wait_for_timeouts(&mut self) {
+        self.clients.run(self.setup.extra_timeout_intervals());
+    }
+
     pub(crate) fn wait_for_master(&self, director: Node) {
         wait(30 * SECONDS, &format!("the VIP on {}", director.name), || self.masters() == [director]);
     }
@@ -124,9 +129,10 @@ impl<'a> Site<'a> {
         false
     }
 
-    /// Restarts the log and the VIP's path.
+    /// Restarts the log, the VIP's path and the proxy.
     pub(crate) fn begin_event(&mut self, master: Node) {
         self.wait_for_master(master);
+        self.clients.restart_proxy();
         self.initial_master = master;
         self.event_start = clock::now();
     }
