@@ -1,6 +1,7 @@
 //! `--check SERVICE=TARGET`, and what the daemon and `explain` say about checks that cannot work.
 
 use lab::{SECONDS, wait};
+use lvs_protocol::checksums::Checksum;
 
 use crate::site::{FILE, Site, kernel_table, last_byte, web};
 
@@ -66,4 +67,21 @@ fn start_and_dry_run_warn_about_what_cannot_work() {
     }
     site.director.ok("sysctl -w net.ipv4.vs.backup_only=1");
     assert_eq!(warnings(""), "");
+}
+
+#[test]
+fn token_of_a_check_is_hidden_from_other_users_and_the_log() {
+    let site = Site::new(&web(&[(1, 1)]));
+    let daemon = site.watch("--check http://10.0.0.100/?token=s3cr3t --check http://10.0.0.100:81/?s3cr3t");
+    daemon.wait_for_line("is down", 20 * SECONDS);
+
+    let as_user = "setpriv --reuid 65534 --regid 65534 --clear-groups";
+    let status = site.director.run(&format!("{as_user} tcpcheck status --json")).stdout;
+    assert!(status.contains("fetch /?token=*** from"), "{status}");
+    assert!(!status.contains("s3cr3t"), "{status}");
+    assert!(!daemon.log().contains("s3cr3t"), "{}", daemon.log());
+
+    let options = site.director.tcpcheck_status().compared.unwrap().check_options;
+    assert!(options.concat().contains("token=s3cr3t"), "{options:?}");
+    assert!(status.contains(&Checksum::of_lines(&options).to_string()), "{status}");
 }

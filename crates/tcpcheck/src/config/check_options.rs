@@ -15,6 +15,7 @@ use lvs_protocol::tcpcheck::UnusedCheck;
 
 use super::options::{Via, duration_option};
 use super::service_check::{ServiceCheck, is_host_name};
+use crate::checks::http::mask_option;
 
 const DEFAULT_INTERVAL: Duration = Duration::from_secs(6);
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -130,6 +131,14 @@ mod stored_targets {
     }
 }
 
+/// Returns an unused check without the values of its query.
+pub(crate) fn masked(unused: &UnusedCheck) -> UnusedCheck {
+    UnusedCheck {
+        check: mask_option(&unused.check),
+        suggestion: unused.suggestion.as_deref().map(mask_option),
+    }
+}
+
 /// A probable mistake in a valid value of `--check`.
 struct CheckWarning {
     code: &'static str,
@@ -208,7 +217,7 @@ impl CheckOptions {
         let keys = desired::keys(table).concat();
         let mut warnings = Vec::new();
         for unused in self.unused(&keys) {
-            let message = unused.to_string();
+            let message = masked(&unused).to_string();
             warnings.push(CheckWarning { code: "check-without-service", value: unused.check, message });
         }
         for text in &self.targets {
@@ -219,8 +228,9 @@ impl CheckOptions {
                 continue;
             };
             let (implied, Endpoint { addr, port }) = (check.target.port, *server.endpoint);
+            let shown = mask_option(text);
             let message = format!(
-                "--check {text} requests port {implied}, but {addr} serves port {port}; write :{port} in the URL, \
+                "--check {shown} requests port {implied}, but {addr} serves port {port}; write :{port} in the URL, \
                  or :{implied} if that is intended"
             );
             warnings.push(CheckWarning { code: "check-port", value: text.clone(), message });
@@ -366,9 +376,9 @@ mod tests {
             (DNS, "udp://10.0.0.9:53", "send a datagram to 10.0.0.1:53"),
             (DNS, "10.0.0.9:53", "no-checker; check-without-service"),
             (ALL_PORTS, "10.0.0.9:21", "connect to 10.0.0.1:21"),
-            (WEB, "http://10.0.0.9/?a=http://b", "fetch /?a=http://b from 10.0.0.1:80"),
+            (WEB, "http://10.0.0.9/?a=http://b", "fetch /?a=*** from 10.0.0.1:80"),
             (DNS, "dns://10.0.0.9/example.com?type=MX", "ask 10.0.0.1:53 for example.com"),
-            (WEB, "10.0.0.9:80=http://:9200/?a=b", "fetch /?a=b from 10.0.0.1:9200"),
+            (WEB, "10.0.0.9:80=http://:9200/?a=b", "fetch /?a=*** from 10.0.0.1:9200"),
             (WEB, "10.0.0.9:80=:81", "connect to 10.0.0.1:81"),
             (WEB, "10.0.0.9:80=ping://", "connect to 10.0.0.1:80; ping 10.0.0.1"),
             (

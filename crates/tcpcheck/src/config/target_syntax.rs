@@ -213,8 +213,8 @@ mod tests {
             ("dns://10.0.0.2/www.example.com", "10.0.0.2", 53, "ask 10.0.0.9:53 for www.example.com"),
             ("dns://[fd00::1]:5353", "fd00::1", 5353, "ask 10.0.0.9:5353 for ."),
             ("smtp://mx/", "mx", 25, "greet the mail server 10.0.0.9:25"),
-            ("http://web/a?b=c", "web", 80, "fetch /a?b=c from 10.0.0.9:80"),
-            ("http://web/a?b=c#d", "web", 80, "fetch /a?b=c from 10.0.0.9:80"),
+            ("http://web/a?b=c", "web", 80, "fetch /a?b=*** from 10.0.0.9:80"),
+            ("http://web/a?b=c#d", "web", 80, "fetch /a?b=*** from 10.0.0.9:80"),
             ("http://web#/a", "web", 80, "fetch / from 10.0.0.9:80"),
             ("https://web:8443", "web", 8443, "fetch / from 10.0.0.9:8443 over TLS"),
         ] {

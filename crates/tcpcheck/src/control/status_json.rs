@@ -5,8 +5,10 @@ use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::{Check, Outage, Server, Service, SilentVip, Status};
 
 use crate::checks::Task;
+use crate::checks::http::mask_option;
 use crate::checks::outcome::Outcome;
 use crate::config::build_checks::ServerId;
+use crate::config::check_options::masked;
 use crate::config::service_names::name;
 use crate::monitor::{Monitor, MonitoredCheck};
 
@@ -82,6 +84,18 @@ fn server(
             .map(|(at, why)| Outage { since: ago(*at, now), reason: why.for_client(trusted) }),
         checks,
         connections: None,
+    }
+}
+
+/// Masks the queries in the options that a status repeats. The checksums still cover the real values.
+pub(crate) fn mask_options(status: &mut Status) {
+    for unused in &mut status.unused_checks {
+        *unused = masked(unused);
+    }
+    if let Some(compared) = &mut status.compared {
+        for option in &mut compared.check_options {
+            *option = mask_option(option);
+        }
     }
 }
 

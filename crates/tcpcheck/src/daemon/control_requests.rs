@@ -16,7 +16,7 @@ use crate::control::entries::format_entries;
 use crate::control::roll_state::roll_state;
 use crate::control::services_json::running_services;
 use crate::control::settings_json::summarize;
-use crate::control::status_json::snapshot;
+use crate::control::status_json::{mask_options, snapshot};
 use crate::control::{metrics, readiness};
 use crate::passive::connection_counts::Counts;
 
@@ -136,6 +136,9 @@ impl Daemon {
         let compared = self.compared_state();
         let mut status = Status { config, unsaved_changes, compared, ..self.status(request.is_trusted) };
         status.unused_checks = self.args.checks.unused(&Vec::from_iter(self.monitor.all_keys()));
+        if !request.is_trusted {
+            mask_options(&mut status);
+        }
         if let Some(options) = self.running_options.as_ref().filter(|_| request.is_trusted) {
             status.options_checksum = Some(options.checksum());
             status.restart_checksum = options.restart_checksum();

@@ -106,7 +106,7 @@ impl Fetch {
     }
 
     fn slow_regex(&self) -> String {
-        let path = &self.http.pages[self.page].path;
+        let path = self.http.pages[self.page].masked_path();
         format!(
             "{path}: the regex takes longer than connect_timeout on this page; anchor it with ^ or avoid look-around"
         )
@@ -144,7 +144,7 @@ impl Fetch {
             true
         };
         if let Err(why) = self.response.push(&bytes, ended) {
-            return Ok(Step::Failed(Reason::Answer(format!("{}: {why}", page.path))));
+            return Ok(Step::Failed(Reason::Answer(format!("{}: {why}", page.masked_path()))));
         }
         if !self.response.is_complete() && self.response.body.len() < WINDOW_BYTES {
             return Ok(Step::More);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use lvs_core::conf::model::{Http, HttpVersion, Url};
 use lvs_core::sys::socket::tcp::Dial;
 
+use super::mask_query::mask_query;
 use super::regex::Accepted;
 use super::tls::{self, Tls};
 use super::{HttpError, Pattern, Response};
@@ -23,7 +24,7 @@ pub struct HttpCheck {
 /// A `url` block: one request and the requirements for its response.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Page {
-    /// The request path.
+    /// The request path. Its query may be a secret, so messages use `masked_path`.
     pub path: String,
     /// The TLS server name (SNI), from `sni_name` or `enable_sni`.
     pub server_name: Option<String>,
@@ -44,9 +45,9 @@ impl HttpCheck {
         Self { dial, pages, tls }
     }
 
-    /// Returns the request paths, separated by spaces.
+    /// Returns the request paths with their queries masked, separated by spaces.
     pub fn paths(&self) -> String {
-        self.pages.iter().map(|p| p.path.as_str()).collect::<Vec<_>>().join(" ")
+        self.pages.iter().map(Page::masked_path).collect::<Vec<_>>().join(" ")
     }
 }
 
@@ -60,6 +61,11 @@ impl Page {
         let server_name = tls::server_name(http, virtual_host(http, url));
         let request = request(*http.version, &path, &host);
         Self { path, server_name, request, status, digest, pattern }
+    }
+
+    /// Returns the path without the values of its query.
+    pub(super) fn masked_path(&self) -> String {
+        mask_query(&self.path)
     }
 }
 
@@ -96,7 +102,7 @@ impl Page {
     pub(super) fn validate(&self, response: &Response, accepted: &Accepted) -> Result<(), HttpError> {
         let code = response.status;
         if !self.status.iter().any(|(from, to)| (*from..=*to).contains(&code)) {
-            return Err(HttpError::Status(self.path.clone(), code));
+            return Err(HttpError::Status(self.masked_path(), code));
         }
         if let (Some(wanted), Some([received, decoded])) = (self.digest, response.digests()) {
             // genhash and keepalived include the chunk size lines in the digest.
@@ -112,7 +118,7 @@ impl Page {
     }
 
     fn body_error(&self, response: &Response, why: &str) -> HttpError {
-        HttpError::Body(self.path.clone(), response.truncation.as_deref().unwrap_or(why).to_owned())
+        HttpError::Body(self.masked_path(), response.truncation.as_deref().unwrap_or(why).to_owned())
     }
 }
 
