@@ -5,6 +5,7 @@ mod failures;
 mod late_failures;
 mod replicas;
 mod self_drain;
+mod site;
 mod traffic;
 mod web;
 
