@@ -1,6 +1,8 @@
-//! `tcpcheck roll` and restart-real-server.sh: what clients see during a deployment, and how it refuses, stops and continues.
+//! `tcpcheck roll`, evacuations and restart-real-server.sh: what clients see during a deployment,
+//! and how it refuses, stops and continues.
 
 mod dual_stack;
+mod evacuation;
 mod failures;
 mod late_failures;
 mod replicas;

@@ -45,6 +45,10 @@ pub enum Request {
         /// True if every service must keep its quorum and a real server.
         require_quorum: bool,
     },
+    /// Drains the servers if every service keeps its quorum. One that has left the table stays out.
+    BeginEvacuation(Vec<Drained>),
+    /// Removes drained servers from the services in which weight 0 does not move their clients.
+    FinishEvacuation(Vec<Drained>),
     /// Ends the drains of these servers.
     Resume(Vec<Drained>),
     /// Names a check of the server that has passed no attempt begun within this time. The response is empty if all have.
@@ -85,6 +89,9 @@ pub enum RequestError {
     /// One port of a drained host cannot be resumed.
     #[error("{0}: its whole host is drained; resume the address without a port")]
     HostIsDrained(Drained),
+    /// The drain that a command waits for has ended.
+    #[error("{0} was resumed meanwhile, so it gets new clients")]
+    Resumed(Drained),
     /// The named service needs the servers.
     #[error("nothing is drained, because {0} would be left without its quorum; see 'tcpcheck status'")]
     NoQuorum(String),
@@ -93,7 +100,7 @@ pub enum RequestError {
         "a roll cannot drain the other active-active directors; use 'tcpcheck drain' and 'resume' on each"
     )]
     ActiveActive,
-    /// A roll's drain would have no effect.
+    /// A roll or an evacuation would have no effect.
     #[error("this daemon runs without --ipvs, so it cannot keep clients away from a server")]
     NoTable,
 }
@@ -127,6 +134,8 @@ impl Request {
                 let mode = if now { DrainMode::Now } else { DrainMode::Graceful };
                 Self::Drain { servers: servers(list)?, mode, require_quorum }
             }
+            ("begin-evacuation", list) => Self::BeginEvacuation(servers(list)?),
+            ("finish-evacuation", list) => Self::FinishEvacuation(servers(list)?),
             ("resume", list) => Self::Resume(servers(list)?),
             ("checked", arguments) => {
                 let (server, age) = arguments.split_once(' ').ok_or_else(unknown)?;
@@ -168,6 +177,8 @@ impl fmt::Display for Request {
                 let quorum = if *require_quorum { " quorum" } else { "" };
                 write!(f, "drain {}{now}{quorum}", list(servers))
             }
+            Self::BeginEvacuation(servers) => write!(f, "begin-evacuation {}", list(servers)),
+            Self::FinishEvacuation(servers) => write!(f, "finish-evacuation {}", list(servers)),
             Self::Resume(servers) => write!(f, "resume {}", list(servers)),
             Self::Checked(server, age) => write!(f, "checked {server} {}", age.as_millis()),
             Self::Serving(server) => write!(f, "serving {server}"),

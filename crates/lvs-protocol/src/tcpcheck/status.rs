@@ -32,6 +32,9 @@ pub struct Status {
     /// With `--rules`, what this director compares with the others.
     #[serde(flatten)]
     pub compared: Option<ComparedState>,
+    /// The drained servers whose evacuation has finished, as `ADDRESS[:PORT]`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub evacuated: Vec<String>,
     /// The virtual servers, in configuration order.
     pub services: Vec<Service>,
     /// Why each MISC_CHECK program that is not run at all was rejected.
@@ -130,7 +133,7 @@ pub struct Server {
     pub weight: u32,
     /// True if the server is drained.
     pub drained: bool,
-    /// True if `tcpcheck drain --now` removed the server from the table.
+    /// True if `tcpcheck drain --now` or `--evacuate` removed the server from the table.
     #[serde(default)]
     pub removed: bool,
     /// Why passive failure detection diverts new clients from the server, if it does.

@@ -64,11 +64,11 @@ pub(crate) enum Action {
     /// Take real servers out of service
     #[command(
         after_help = "Existing connections continue unless --now is given. 'tcpcheck resume' ends the drain.\n\n\
-        Example: tcpcheck drain 192.168.15.109:443 --wait 10m --skip-inactive"
+        Example: tcpcheck drain 192.168.15.109 --evacuate --wait 10m"
     )]
     Drain(DrainArgs),
     /// Put drained real servers back into service
-    #[command(after_help = "Example: tcpcheck resume 192.168.15.109:443 --wait 2m")]
+    #[command(after_help = "Example: tcpcheck resume 192.168.15.109 --wait 2m")]
     Resume(ResumeArgs),
     /// Deploy: update real servers one at a time
     #[command(after_help = "\

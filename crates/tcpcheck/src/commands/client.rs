@@ -133,3 +133,8 @@ pub(super) fn print_response(body: &str) {
         }
     }
 }
+
+/// Prints a warning on standard error.
+pub(super) fn warn(text: &str) {
+    print_error("tcpcheck", format_args!("{WARNING_PREFIX}{text}"));
+}

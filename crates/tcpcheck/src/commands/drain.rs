@@ -1,25 +1,27 @@
 //! `tcpcheck drain` and `tcpcheck resume`.
 
 use std::net::IpAddr;
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use clap::Args;
+use lvs_core::draining::RemainingConnections;
 use lvs_core::runtime::cli::{Wait, dynamic_candidates};
 use lvs_core::sys::clock;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
-use lvs_protocol::tcpcheck::{
-    Client, ClientError, DrainMode, Drained, Request, RequestError, SilentVip, WARNING_PREFIX,
-};
+use lvs_protocol::tcpcheck::{Client, ClientError, DrainMode, Drained, Request, RequestError, SilentVip};
 
-use super::client::{SocketArgs, print_response, real_servers};
-use super::drain_wait;
+use super::client::{SocketArgs, print_response, real_servers, warn};
+use super::{drain_wait, evacuate};
+use crate::drain::roll_sysctls::{MOVE_REUSED_PORTS, Sysctls, is_off, restore_killed_evacuation};
 use crate::scale_out::by_vip::LocalVips;
+use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
 
 /// This many IPv6 addresses with ports fit into a request of 4096 bytes.
-const MAX_SERVERS_PER_REQUEST: usize = 80;
+pub(super) const MAX_SERVERS_PER_REQUEST: usize = 80;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The real servers that `tcpcheck drain` or `tcpcheck resume` acts on.
@@ -39,6 +41,10 @@ pub(crate) struct DrainArgs {
     /// The real servers to drain
     #[command(flatten)]
     pub change: ServersArgs,
+    /// Recommended: also move sticky clients and proxies, so that the servers can be switched off; needs --wait,
+    /// and implies --require-quorum
+    #[arg(long, requires = "wait", conflicts_with_all = ["now", "skip_inactive"])]
+    pub evacuate: bool,
     /// Wait until no connections remain; exit with status 1 after this time (30s, 10m)
     #[arg(long, visible_alias = "timeout", value_name = "TIME", value_parser = parse_duration)]
     pub wait: Option<Duration>,
@@ -69,6 +75,11 @@ pub(crate) struct ResumeArgs {
 /// # Errors
 /// Fails if the daemon does not respond or does not know a server, or if a server is not in service after the wait.
 pub(crate) fn resume(ResumeArgs { change: args, wait }: &ResumeArgs) -> anyhow::Result<u8> {
+    // A sandboxed daemon cannot do this itself.
+    if let Err(e) = restore_killed_evacuation() {
+        warn(&format!("cannot restore the sysctls of a killed evacuation: {e:#}"));
+    }
+
     let Some(timeout) = *wait else { return change(args, Request::Resume).map(|()| 0) };
     let daemon = args.daemon.client()?;
     let (wait, started) = (Wait::start(timeout)?, clock::now());
@@ -135,7 +146,7 @@ fn change(args: &ServersArgs, request: impl Fn(Vec<Drained>) -> Request) -> anyh
 }
 
 /// Returns the IPVS table entries of the selected servers.
-fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
+pub(super) fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
     let mut entries = drain_wait::TableEntries::new();
     for server in &args.servers {
         match args.daemon.client()?.entries(*server) {
@@ -158,39 +169,76 @@ fn find_missing_vip(args: &ServersArgs) -> anyhow::Result<Option<(Drained, IpAdd
     Ok(None)
 }
 
+/// Warns if another director forwards the servers' clients.
+pub(super) fn warn_on_backup(args: &ServersArgs) {
+    // The drain is in effect, so a daemon that is too old or has --announce only means no warning.
+    if let Ok(Some((server, vip))) = find_missing_vip(args) {
+        warn(&format!(
+            "this host does not have the VIP {vip}, and a drain affects no other director; \
+             also drain {server} on the master, unless you have"
+        ));
+    }
+}
+
+/// Counts the servers' connections, without loading IPVS.
+fn count_connections(args: &ServersArgs) -> anyhow::Result<RemainingConnections> {
+    if !Path::new("/proc/net/ip_vs").exists() {
+        return Ok(RemainingConnections::default());
+    }
+    drain_wait::remaining(&entries(args)?)
+}
+
+/// Warns about the clients that weight 0 does not keep away.
+fn warn_of_returning_clients(left: RemainingConnections) {
+    let clients = if left.persistent > 0 && is_off(MOVE_PERSISTENT_CLIENTS) {
+        "sticky clients"
+    } else if left.inactive > 0 && is_off(MOVE_REUSED_PORTS) {
+        "clients that reuse a port"
+    } else {
+        return;
+    };
+    warn(&format!("{clients} can still reach a drained server; to move them, use --evacuate --wait 10m"));
+}
+
+/// Restores the sysctls at the end of a roll or an evacuation.
+pub(super) fn restore_sysctls(sysctls: &Sysctls, daemon: &Client) {
+    match sysctls.restore() {
+        // A daemon that does not respond now reads the sysctls again within a minute.
+        Ok(true) => _ = daemon.send(&Request::RollEnded),
+        Ok(false) => {}
+        Err(e) => warn(&format!("cannot restore {e}")),
+    }
+}
+
 /// Runs `tcpcheck drain`. With `--wait`, it waits until the servers have no connections.
 ///
 /// # Errors
 /// Fails if the daemon does not respond or does not know a server, or if connections remain after the wait.
 pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
+    if let (true, Some(timeout)) = (args.evacuate, args.wait) {
+        return evacuate::run(&args.change, timeout).map(|()| 0);
+    }
+
     let mode = if args.now { DrainMode::Now } else { DrainMode::Graceful };
     change(&args.change, |servers| Request::Drain { servers, mode, require_quorum: args.require_quorum })?;
-    // The drain is in effect, so a daemon that is too old or has --announce only means no warning.
-    if let Ok(Some((server, vip))) = find_missing_vip(&args.change) {
-        print_error(
-            "tcpcheck",
-            format_args!(
-                "{WARNING_PREFIX}this host does not have the VIP {vip}, and a drain affects no other director; \
-                 also drain {server} on the master"
-            ),
-        );
+    warn_on_backup(&args.change);
+    // Without a wait, the drain succeeds even if this user cannot read the table.
+    let at_start = count_connections(&args.change).unwrap_or_default();
+    let Some(timeout) = args.wait else {
+        warn_of_returning_clients(at_start);
+        return Ok(0);
+    };
+
+    // Sticky clients can keep the wait from ending, whereas closed connections matter only if they outlast it.
+    warn_of_returning_clients(RemainingConnections { inactive: 0, ..at_start });
+    let (daemon, entries) = (args.change.daemon.client()?, entries(&args.change)?);
+    let left = drain_wait::wait(&daemon, &args.change.servers, &entries, timeout, args.skip_inactive)?;
+    if left.persistent > 0 {
+        let clients = pluralize(usize::try_from(left.persistent).unwrap_or(usize::MAX), "client");
+        print_error("tcpcheck", format_args!("persistence binds {clients} to it, who may still come back"));
+    } else {
+        warn_of_returning_clients(left);
     }
-    if let Some(timeout) = args.wait {
-        let left = drain_wait::wait(
-            &args.change.daemon.client()?,
-            &args.change.servers,
-            &entries(&args.change)?,
-            timeout,
-            args.skip_inactive,
-        )?;
-        if left.persistent > 0 {
-            let clients = pluralize(usize::try_from(left.persistent).unwrap_or(usize::MAX), "client");
-            print_error(
-                "tcpcheck",
-                format_args!("persistence binds {clients} to it, who may still come back"),
-            );
-        }
-        Results::print(&format!("no {}connection is left\n", if left.inactive > 0 { "open " } else { "" }));
-    }
+    Results::print(&format!("no {}connection is left\n", if left.inactive > 0 { "open " } else { "" }));
     Ok(0)
 }

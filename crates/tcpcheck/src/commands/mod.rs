@@ -6,6 +6,7 @@ pub(crate) mod cli;
 pub(crate) mod client;
 pub(crate) mod drain;
 mod drain_wait;
+mod evacuate;
 pub(crate) mod explain;
 pub(crate) mod genhash;
 pub(crate) mod hints;

@@ -63,6 +63,26 @@ impl DrainRequest {
         Ok(request)
     }
 
+    /// Validates the drain with which an evacuation begins. It requires the quorum.
+    pub(crate) fn begin_evacuation(monitor: &Monitor, servers: Vec<Drained>) -> Result<Self, RequestError> {
+        let mut drains = monitor.drains().clone();
+        for &server in &servers {
+            drains.begin_evacuation(server);
+        }
+        Ok(Self { drains, ..Self::new(monitor, servers, Some(DrainMode::Graceful), true)? })
+    }
+
+    /// Validates the last step of an evacuation. The servers must still be drained.
+    pub(crate) fn finish_evacuation(monitor: &Monitor, servers: Vec<Drained>) -> Result<Self, RequestError> {
+        let mut drains = monitor.drains().clone();
+        for &server in &servers {
+            if !drains.finish_evacuation(server) {
+                return Err(RequestError::Resumed(server));
+            }
+        }
+        Ok(Self { servers, drains, mode: Some(DrainMode::Graceful) })
+    }
+
     /// Returns the response, with a warning for each effect on other clients. The monitor must have applied the request.
     pub(crate) fn response(&self, monitor: &Monitor) -> String {
         self.servers.iter().map(|server| self.describe(*server, monitor)).collect()

@@ -55,10 +55,7 @@ impl Daemon {
                 return Ok(None);
             }
             Request::Metrics => self.metrics(),
-            Request::Snmp => {
-                let read = |_| Counters::read(&mut Client::open().ok()?, monitor).ok();
-                snmp_tables::objects(monitor, &self.table.as_ref().and_then(read).unwrap_or_default())
-            }
+            Request::Snmp => self.snmp_objects(),
             Request::Entries(server) => format_entries(monitor, server),
             Request::Reload | Request::ReloadAll => {
                 if request == Request::ReloadAll {
@@ -77,6 +74,8 @@ impl Daemon {
             Request::Drain { servers, mode, require_quorum } => {
                 self.change_drains(line, &DrainRequest::new(monitor, servers, Some(mode), require_quorum)?)?
             }
+            Request::BeginEvacuation(servers) => self.begin_evacuation(line, servers)?,
+            Request::FinishEvacuation(servers) => self.finish_evacuation(line, servers)?,
             Request::Resume(servers) => {
                 self.change_drains(line, &DrainRequest::new(monitor, servers, None, false)?)?
             }
@@ -100,6 +99,11 @@ impl Daemon {
         }))
     }
 
+    fn snmp_objects(&self) -> String {
+        let read = |_| Counters::read(&mut Client::open().ok()?, &self.monitor).ok();
+        snmp_tables::objects(&self.monitor, &self.table.as_ref().and_then(read).unwrap_or_default())
+    }
+
     fn invocation(&self) -> Invocation {
         Invocation::of_this_process(
             WatchArgs::DAEMON,
@@ -116,7 +120,7 @@ impl Daemon {
     }
 
     /// Saves a drain first, so that it survives a restart, and applies it to the table before the client gets the response.
-    fn change_drains(&mut self, line: &str, request: &DrainRequest) -> anyhow::Result<String> {
+    pub(super) fn change_drains(&mut self, line: &str, request: &DrainRequest) -> anyhow::Result<String> {
         if let Err(why) = self.write_state(&request.drains) {
             log::error!("'{line}' is not done: {why}");
             bail!("'{line}' is not done: {why}");
@@ -156,7 +160,8 @@ impl Daemon {
         let status =
             snapshot(&self.monitor, self.engine.in_flight(), self.engine.limit(), trusted, clock::now());
         let disabled_checks = self.programs.disabled_checks.iter().cloned().collect();
-        Status { disabled_checks, notify: self.notify.status().for_client(trusted), ..status }
+        let evacuated = self.monitor.evacuated().map(ToString::to_string).collect();
+        Status { evacuated, disabled_checks, notify: self.notify.status().for_client(trusted), ..status }
     }
 
     /// Returns the daemon's metrics in Prometheus text format.

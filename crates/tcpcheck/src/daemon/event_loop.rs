@@ -85,6 +85,8 @@ pub(crate) struct Daemon {
     pub(super) served: ServedFile,
     /// When to retry a failed write of the state file.
     pub(super) state_retry: Option<Time>,
+    /// During an evacuation, when to test whether its command still runs.
+    pub(super) evacuation_poll: Option<Time>,
     /// The VIPs that this host holds, with `--by-vip`.
     pub local_vips: Option<LocalVips>,
     /// Manages the VIPs on the `--announce` interface.
@@ -164,6 +166,7 @@ impl Daemon {
             addresses: None,
             served: ServedFile::default(),
             state_retry: None,
+            evacuation_poll: None,
             local_vips: None,
             announcer,
             sync: SyncDaemons::default(),
@@ -226,6 +229,7 @@ impl Daemon {
 
     /// Runs the event loop until the daemon is stopped, and returns the exit status. Fails only if epoll fails.
     pub(crate) fn run(&mut self) -> io::Result<u8> {
+        self.watch_evacuation(clock::now());
         self.start_up();
         // The start may have requested a reload.
         self.handle_runtime_events();
@@ -242,6 +246,7 @@ impl Daemon {
                 self.runtime.deadline(),
                 self.served.due,
                 self.checksums.due,
+                self.evacuation_poll,
                 self.state_retry,
                 self.passive.as_ref().map(|passive| passive.deadline(&self.engine)),
             ];
@@ -288,6 +293,9 @@ impl Daemon {
         }
         if self.checksums.due.is_some_and(|due| due <= now) {
             self.publish_checksums(now);
+        }
+        if self.evacuation_poll.is_some_and(|due| due <= now) {
+            self.watch_evacuation(now);
         }
         if self.state_retry.is_some_and(|due| due <= now) {
             self.save_state(now);

@@ -9,6 +9,7 @@ pub(crate) mod args;
 mod check_outcomes;
 mod control_requests;
 pub(crate) mod dry_run;
+mod evacuation;
 mod event_loop;
 pub(crate) mod local_addresses;
 mod patient_checks;

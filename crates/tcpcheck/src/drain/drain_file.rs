@@ -63,7 +63,11 @@ impl DrainFile {
 
     /// Returns the drains that replace `old`. A file with invalid lines resumes nothing, because they may be meant for any server.
     pub(crate) fn replace(self, old: &DrainList) -> DrainList {
-        if self.errors.is_empty() { self.drains.with_rolls_of(old) } else { self.drains.with_all_of(old) }
+        if self.errors.is_empty() {
+            self.drains.with_rolls_of(old).with_evacuations_of(old)
+        } else {
+            self.drains.with_all_of(old)
+        }
     }
 }
 

@@ -5,8 +5,11 @@ use std::fmt;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
+use lvs_core::conf::model::VirtualServer;
+use lvs_core::ipvs::table::ServiceKey;
 use lvs_protocol::tcpcheck::{DrainMode, Drained, InvalidServer};
 
+use super::evacuation::must_leave;
 use crate::config::build_checks::servers;
 
 pub(crate) const MAX_FILE_BYTES: usize = 4 << 20;
@@ -19,6 +22,8 @@ pub struct DrainList {
     modes: BTreeMap<Drained, DrainMode>,
     /// The entries that `tcpcheck roll` has added, and that no other drain has overlapped since.
     of_rolls: BTreeSet<Drained>,
+    /// The drained servers whose evacuation has finished. They stay evacuated until their drain ends.
+    evacuated: BTreeSet<Drained>,
 }
 
 impl DrainList {
@@ -36,7 +41,7 @@ impl DrainList {
                 Err(_) => {}
             }
         }
-        (Self { modes: all, of_rolls: BTreeSet::new() }, invalid)
+        (Self { modes: all, ..Self::default() }, invalid)
     }
 
     /// Returns the entries that match no real server of a configuration.
@@ -79,6 +84,14 @@ impl DrainList {
         entries.iter().filter_map(|one| self.modes.get(one)).max().copied()
     }
 
+    /// Returns the drain mode of a real server in one virtual server, whose IPVS services are `keys`.
+    pub fn mode_in(&self, vs: &VirtualServer, keys: &[ServiceKey], endpoint: Endpoint) -> Option<DrainMode> {
+        let mode = self.mode(endpoint)?;
+        let has_left = self.evacuated.iter().any(|one| one.selects(endpoint))
+            && keys.iter().any(|key| must_leave(key, &vs.scheduler, vs.persistence.is_some()));
+        Some(if has_left { DrainMode::Now } else { mode })
+    }
+
     /// Returns true if a real server is drained.
     pub fn contains(&self, endpoint: Endpoint) -> bool {
         self.mode(endpoint).is_some()
@@ -92,9 +105,37 @@ impl DrainList {
     /// Returns a copy with this entry added. The entry replaces those that it covers.
     #[must_use]
     pub fn with(&self, one: Drained, mode: DrainMode) -> Self {
-        let mut all = self.without(one);
+        let mut all = Self { evacuated: self.evacuated.clone(), ..self.without(one) };
         all.insert(one, mode);
         all
+    }
+
+    /// Drains a server without returning any of its ports to the table.
+    pub fn begin_evacuation(&mut self, one: Drained) {
+        self.insert(one, self.modes.get(&one).copied().unwrap_or(DrainMode::Graceful));
+    }
+
+    /// Marks a server as evacuated. Returns false, and changes nothing, if it is not drained.
+    pub fn finish_evacuation(&mut self, one: Drained) -> bool {
+        let is_drained = self.modes.contains_key(&one) || self.still_drains(one);
+        if is_drained {
+            self.evacuated.insert(one);
+        }
+        is_drained
+    }
+
+    /// Returns the evacuated servers. The text format does not mark them, so earlier releases can read it.
+    pub fn evacuated(&self) -> &BTreeSet<Drained> {
+        &self.evacuated
+    }
+
+    /// Takes over the evacuations of `old` whose servers this list drains too.
+    #[must_use]
+    pub fn with_evacuations_of(mut self, old: &Self) -> Self {
+        for one in &old.evacuated {
+            self.finish_evacuation(*one);
+        }
+        self
     }
 
     /// Returns the entries that belong to a running or failed roll. The text format does not mark them.
@@ -146,6 +187,7 @@ impl DrainList {
         let mut rest = self.clone();
         rest.modes.retain(|d, _| !covered(d));
         rest.of_rolls.retain(|d| !covered(d));
+        rest.evacuated.retain(|d| !covered(d));
         rest
     }
 }
@@ -235,6 +277,22 @@ mod tests {
         let lasting = "10.0.0.1\n10.0.0.2\n10.0.0.2:80 now\n";
         assert_eq!(list.compared(&config, true).to_string(), lasting);
         assert_eq!(list.compared(&config, false).to_string(), format!("{lasting}10.0.0.3:80\n"));
+    }
+
+    #[test]
+    fn evacuation_lasts_as_long_as_the_drain() {
+        let host = "10.0.0.1".parse().unwrap();
+        let mut list = DrainList::parse("10.0.0.1:80 now\n").0;
+        assert!(!list.finish_evacuation(host));
+        list.begin_evacuation(host);
+        assert!(list.finish_evacuation(host));
+        assert_eq!(list.to_string(), "10.0.0.1\n10.0.0.1:80 now\n");
+
+        let reloaded = |file| DrainList::parse(file).0.with_evacuations_of(&list);
+        assert_eq!(list.with(host, DrainMode::Graceful).evacuated(), &[host].into());
+        assert_eq!(reloaded("10.0.0.1").evacuated(), &[host].into());
+        assert_eq!(reloaded(""), DrainList::default());
+        assert_eq!(list.without(host), DrainList::default());
     }
 
     #[test]

@@ -13,10 +13,33 @@ use crate::config::run_file;
 use crate::table::reset_sysctl;
 
 const LOCK_FILE_ENDING: &str = ".roll.lock";
+/// This file exists while the sysctls belong to an evacuation.
+const EVACUATION_FILE_ENDING: &str = ".evacuation";
 
-/// Returns true if a roll is running on this host.
+/// The sysctl that reschedules a client which reuses the port of a closed connection to a drained server.
+pub(crate) const MOVE_REUSED_PORTS: &str = "net/ipv4/vs/expire_nodest_conn";
+
+/// Returns true if a roll or an evacuation is running on this host.
 pub(crate) fn is_running() -> bool {
     run_file(1, LOCK_FILE_ENDING).is_ok_and(|lock_file| matches!(Lock::try_share(&lock_file), Ok(None)))
+}
+
+/// Returns true if an evacuation has begun, and its sysctls have not been restored.
+pub(crate) fn has_evacuation() -> bool {
+    run_file(1, EVACUATION_FILE_ENDING).is_ok_and(|path| path.exists())
+}
+
+/// Restores the sysctls of a killed evacuation. Those of a killed roll stay, because its update may still run.
+pub(crate) fn restore_killed_evacuation() -> Result<()> {
+    if has_evacuation() && !is_running() {
+        Sysctls::lock()?.restore()?;
+    }
+    Ok(())
+}
+
+/// Returns true if a sysctl exists and is 0.
+pub(crate) fn is_off(path: &str) -> bool {
+    matches!(sysctl::read(&Key::path(path)), Ok(Some(0)))
 }
 
 /// The sysctls that this roll or a killed one has turned on. They apply to the whole host, so only one roll may run.
@@ -31,13 +54,27 @@ impl Sysctls {
     pub(crate) fn lock() -> Result<Self> {
         let (lock_file, state_file) = (run_file(1, LOCK_FILE_ENDING)?, run_file(1, ".roll")?);
         let lock = Lock::try_take(&lock_file).with_context(|| lock_file.display().to_string())?;
-        let lock = lock.context("another roll is running on this host; wait until it has finished")?;
+        let lock = lock
+            .context("another roll is running on this host, or an evacuation; wait until it has finished")?;
         let unusable = || format!("{} is unusable; remove it", state_file.display());
         let enabled = match file::read_state(&state_file) {
             Err(e) if e.kind() == ErrorKind::NotFound => BTreeSet::new(),
             saved => serde_json::from_slice(&saved.with_context(unusable)?).with_context(unusable)?,
         };
         Ok(Self { enabled, state_file, _lock: lock })
+    }
+
+    /// Like [`Self::lock`], and lets the daemon restore the sysctls if this process is killed.
+    pub(crate) fn lock_for_evacuation() -> Result<Self> {
+        let sysctls = Self::lock()?;
+        let marker = run_file(1, EVACUATION_FILE_ENDING)?;
+        file::replace_run_file(&marker, &[]).with_context(|| marker.display().to_string())?;
+        Ok(sysctls)
+    }
+
+    /// Returns true if a sysctl is on only until [`Self::restore`].
+    pub(crate) fn is_temporary(&self, path: &str) -> bool {
+        self.enabled.contains(&Key::path(path))
     }
 
     /// Turns on a sysctl that is off. The change is recorded first, in case this process is killed.
@@ -59,6 +96,8 @@ impl Sysctls {
                 sysctl::write(key, 0)?;
             }
         }
+        // After a roll, this file does not exist.
+        _ = file::remove(&run_file(1, EVACUATION_FILE_ENDING)?);
         Ok(file::remove(&self.state_file).is_ok())
     }
 }

@@ -108,6 +108,11 @@ pub(crate) fn hand_over(enabled: &Key) -> io::Result<bool> {
     Ok(true)
 }
 
+/// Returns true if the sysctl was turned on for `--reset-after`, and no running daemon has that option now.
+pub(crate) fn is_left_over() -> io::Result<bool> {
+    Ok(marker_file()?.exists() && !is_in_use()?)
+}
+
 /// Returns true if a daemon with `--reset-after` is running.
 fn is_in_use() -> io::Result<bool> {
     let path = lock_file()?;

@@ -24,6 +24,9 @@ struct Saved {
     /// The entries of `drained` that belong to a roll.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     drained_by_roll: Vec<String>,
+    /// The drained servers whose evacuation has finished.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    evacuated: Vec<String>,
     /// The path of the configuration that defined the owned services.
     #[serde(default)]
     config: String,
@@ -93,6 +96,9 @@ pub(crate) fn load(path: &Path) -> anyhow::Result<DaemonState> {
     for server in saved.drained_by_roll.iter().filter_map(|server| server.parse().ok()) {
         drains.add_for_roll(server);
     }
+    for server in saved.evacuated.iter().filter_map(|server| server.parse().ok()) {
+        drains.finish_evacuation(server);
+    }
     match wrong.first() {
         Some((_, why)) => Err(forgotten(path, &format!("is not understood: {why}"))),
         None => {
@@ -139,6 +145,7 @@ pub(crate) fn save(path: &Path, state: DaemonState, host_changes: HostChanges) -
         owned: owned.into_iter().collect(),
         drained: drains.to_string(),
         drained_by_roll: drains.of_rolls().iter().map(ToString::to_string).collect(),
+        evacuated: drains.evacuated().iter().map(ToString::to_string).collect(),
         config: state.config,
         checks: state.checks,
         quiesces: was_quiescent,

@@ -8,7 +8,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueHint};
 use lvs_core::runtime::cli::Wait;
 use lvs_core::sys::clock;
-use lvs_core::sys::output::{Results, print_error};
+use lvs_core::sys::output::Results;
 use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
 use lvs_protocol::tcpcheck::{Client, DrainOwner, Drained, Request, RollState, WARNING_PREFIX};
@@ -17,15 +17,14 @@ use super::observation::{Failure, Settling, Verdict};
 use super::preconditions::{check_capacity, check_plan, check_vips, sort_plan};
 use super::update_command;
 use super::updated_servers::{UpdatedServers, describe_failure};
-use crate::commands::drain::{ServersArgs, wait_for_all};
+use crate::commands::client::warn;
+use crate::commands::drain::{ServersArgs, restore_sysctls, wait_for_all};
 use crate::commands::drain_wait::open_connections;
-use crate::drain::roll_sysctls::Sysctls;
+use crate::drain::roll_sysctls::{MOVE_REUSED_PORTS, Sysctls};
 use crate::error::UsageError;
 use crate::scale_out::by_vip::LocalVips;
 use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
 
-/// The sysctl that reschedules a client which reuses the port of a closed connection to a drained server.
-const MOVE_REUSED_PORTS: &str = "net/ipv4/vs/expire_nodest_conn";
 /// The pause before each count of the connections. The first lets handshakes finish, which the kernel counts as inactive.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -99,12 +98,7 @@ pub(crate) fn run(args: &RollArgs) -> Result<u8> {
 
     let mut sysctls = Sysctls::lock()?;
     let result = roll_all(args, &daemon, &program, &plan, &mut sysctls);
-    match sysctls.restore() {
-        // A daemon that does not respond now reads the sysctls again within a minute.
-        Ok(true) => _ = daemon.send(&Request::RollEnded),
-        Ok(false) => {}
-        Err(e) => warn(&format!("cannot restore {e}")),
-    }
+    restore_sysctls(&sysctls, &daemon);
     result.map(|()| 0)
 }
 
@@ -137,10 +131,6 @@ fn roll_all(
         done.add(server, &excused, clock::now());
     }
     done.verify(daemon, args.wait, || Ok(signals.pause(POLL_INTERVAL)?))
-}
-
-fn warn(text: &str) {
-    print_error("tcpcheck", format_args!("{WARNING_PREFIX}{text}"));
 }
 
 /// The part of a roll that concerns one server.

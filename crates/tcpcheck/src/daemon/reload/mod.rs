@@ -73,7 +73,7 @@ pub(super) struct Reload {
 
 enum Services {
     Config(Box<PreparedReload>),
-    Rules(Box<RulesReload>, ReloadInput),
+    Rules(Box<RulesReload>, Box<ReloadInput>),
 }
 
 fn read(
@@ -98,7 +98,7 @@ fn read(
     if args.rules.is_some() {
         let reload = RulesReload::read(Store::create()?, &args.config)?;
         require_schedulers(&mut Client::open()?, reload.table())?;
-        return Ok(Reload { services: Services::Rules(reload.into(), input), response });
+        return Ok(Reload { services: Services::Rules(reload.into(), input.into()), response });
     }
     let parsed = args.load(false)?;
     // As in keepalived, the reload of a keepalived.conf succeeds although the kernel refuses one of its services.
@@ -160,7 +160,7 @@ impl Daemon {
         let Reload { services, mut response } = read.map_err(refusal)?;
         let result = match services {
             Services::Config(prepared) => self.apply_reload(*prepared, now).map(|()| Vec::new()),
-            Services::Rules(reload, input) => self.reload_rules(*reload, input, now),
+            Services::Rules(reload, input) => self.reload_rules(*reload, *input, now),
         };
         let notes = result.map_err(|why| refusal(why.to_string()))?;
         response.extend(notes.into_iter().map(|(_, line)| line + "\n"));

@@ -99,11 +99,7 @@ impl Monitor {
         let mut monitor = Self { gone, reserved, options, drains: saved_state.drains, ..Self::default() };
         // A server that the administrator removed is missing from the table but is not down.
         let changed = manually_edited(&config, &keys, &saved_state.edits);
-        let removed: BTreeSet<_> = servers(&config)
-            .filter(|(_, _, s)| monitor.drains.mode(*s.endpoint) == Some(DrainMode::Now))
-            .map(|(id, ..)| id)
-            .chain(changed.iter().copied())
-            .collect();
+        let removed = &removed_by_drains(&config, &keys, &monitor.drains) | &changed;
         let serves = |id: ServerId| {
             serving[id.vs as usize].as_ref().is_some_and(|s| s[id.rs as usize]) && !quiesced.contains(&id)
         };
@@ -256,16 +252,28 @@ impl Monitor {
     /// Sets the state of every real server from its checks and the list of drained servers.
     pub(super) fn update_all(&mut self, now: Time) {
         let config = Arc::clone(&self.config);
-        for (id, _, server) in servers(&config) {
+        for (id, vs, server) in servers(&config) {
             self.mark_probes(id);
             let up = self.checks_of(id).all(|c| c.state.is_up());
             let unproven = self.checks_of(id).any(|c| c.state.is_unproven());
             let weight = self.weight(id);
+            let mode = self.drains.mode_in(vs, self.services[id.vs].keys(), *server.endpoint);
             let state = self.services.edit_server(id);
             state.set_checked(up, weight, unproven);
-            state.set_drain_mode(self.drains.mode(*server.endpoint), now);
+            state.set_drain_mode(mode, now);
         }
     }
+}
+
+/// Returns the servers that a drain keeps out of the table.
+fn removed_by_drains(config: &Config, keys: &[Vec<ServiceKey>], drains: &DrainList) -> BTreeSet<ServerId> {
+    let mut removed = BTreeSet::new();
+    for (id, vs, server) in servers(config) {
+        if drains.mode_in(vs, &keys[id.vs as usize], *server.endpoint) == Some(DrainMode::Now) {
+            removed.insert(id);
+        }
+    }
+    removed
 }
 
 /// Frees the configuration's check blocks, which are most of its memory. Call it after [`configured_checks`].

@@ -21,6 +21,11 @@ impl Monitor {
         &self.drains
     }
 
+    /// Iterates over the evacuated servers that are still configured.
+    pub(crate) fn evacuated(&self) -> impl Iterator<Item = &Drained> {
+        self.drains.evacuated().iter().filter(|server| self.services_with(**server).next().is_some())
+    }
+
     /// Returns the indexes of the virtual servers that contain this real server.
     pub(crate) fn services_with(&self, server: Drained) -> impl Iterator<Item = usize> {
         let list = DrainList::default().with(server, DrainMode::Graceful);
@@ -115,8 +120,8 @@ impl Monitor {
             self.services.edit(vs as u32);
         }
         self.drains = drains;
-        for (id, _, server) in servers(&Arc::clone(&self.config)) {
-            let mode = self.drains.mode(*server.endpoint);
+        for (id, vs, server) in servers(&Arc::clone(&self.config)) {
+            let mode = self.drains.mode_in(vs, self.services[id.vs].keys(), *server.endpoint);
             if mode == self.server(id).drain_mode() {
                 continue;
             }

@@ -1,0 +1,182 @@
+//! `tcpcheck drain --evacuate`: after status 0, a server can be switched off.
+
+use std::net::UdpSocket;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+
+use lab::{Daemon, SECONDS, Signal, pause, wait};
+
+use crate::site::{Options, ROUND_ROBIN, Site};
+use crate::web::{browse, get};
+use crate::{expect_exit, sysctls};
+
+const EVACUATE: &str = "tcpcheck drain 10.0.0.1 --evacuate --wait";
+const STICKY: Options = ("-s rr -p 3600", "-g");
+
+/// Sends the clients that `connect` starts to the first server.
+fn on_first_server<T>(site: &Site, connect: impl FnOnce() -> T) -> T {
+    site.director.ok("tcpcheck drain 10.0.0.2");
+    let clients = connect();
+    site.director.ok("tcpcheck resume 10.0.0.2");
+    clients
+}
+
+fn has_first_server(site: &Site) -> bool {
+    site.director.read("/proc/net/ip_vs").contains("0A000001:0050")
+}
+
+fn restart_daemon(site: &Site, options: &str) -> Daemon {
+    site.daemons[0].stop(5 * SECONDS);
+    let daemon = site.director.spawn(&format!("tcpcheck watch --rules /etc/rules --interval 1 {options}"));
+    daemon.wait_for_line("watching", 10 * SECONDS);
+    site.director.ok("tcpcheck status");
+    daemon
+}
+
+fn start_waiting(site: &Site) -> Daemon {
+    let evacuation = site.director.spawn(&format!("{EVACUATE} 10m"));
+    evacuation.wait_for_line("left:", 10 * SECONDS);
+    evacuation
+}
+
+/// Evacuates and unplugs the server of a proxy that reuses its ports.
+fn assert_lossless(site: &Site) {
+    let (client, stop) = (&site.client, &AtomicBool::new(false));
+    let before = sysctls(&site.director);
+    client.ok(&["sysctl", "-w", "net.ipv4.ip_local_port_range=40000 40063", "net.ipv4.tcp_tw_reuse=1"]);
+    thread::scope(|scope| {
+        on_first_server(site, || {
+            scope.spawn(move || client.on_net(|| browse("/", false, stop)));
+            pause(5 * SECONDS);
+        });
+        site.director.ok(&format!("{EVACUATE} 30s"));
+        site.servers[0].0.unplug();
+        pause(10 * SECONDS);
+        stop.store(true, Ordering::Relaxed);
+    });
+    assert_eq!(sysctls(&site.director), before);
+}
+
+#[test]
+fn proxy_loses_no_request() {
+    for options in [ROUND_ROBIN, ("-s sh -p 3600", "-g"), ("-s rr -p 3600", "-m")] {
+        let site = Site::new(options);
+        site.director.ok("ipvsctl --set 0 20 0");
+        assert_lossless(&site);
+    }
+}
+
+#[test]
+fn closed_connections_count_only_if_they_could_catch_a_reused_port() {
+    let site = Site::new(ROUND_ROBIN);
+    drop(site.idle_connections());
+    let plain = site.director.spawn("tcpcheck drain 10.0.0.1 --wait 10s --skip-inactive");
+    expect_exit(&plain, 0, &["reuse a port", "--evacuate"]);
+    expect_exit(&site.director.spawn(&format!("{EVACUATE} 10s")), 1, &["closed connections expire"]);
+
+    site.director.ok("tcpcheck resume 10.0.0.1");
+    let _daemon = restart_daemon(&site, "--reset-after 30s");
+    assert_lossless(&site);
+}
+
+#[test]
+fn open_connections_count_until_they_are_idle() {
+    let site = Site::new(ROUND_ROBIN);
+    let [busy, _idle] = on_first_server(&site, || site.idle_connections());
+    let evacuation = start_waiting(&site);
+    pause(40 * SECONDS);
+    assert!(get(&busy, "/").unwrap());
+    site.client.unplug();
+
+    pause(110 * SECONDS);
+    assert!(!evacuation.log().contains("evacuated"), "{}", evacuation.log());
+    expect_exit(&evacuation, 0, &["2 idle connections remained"]);
+    assert_eq!(evacuation.log().matches("left:").count(), 6, "{}", evacuation.log());
+    assert!(has_first_server(&site));
+}
+
+#[test]
+fn interrupted_evacuation_restores_the_sysctls_and_can_be_repeated() {
+    let site = Site::new(STICKY);
+    let open = on_first_server(&site, || site.idle_connections());
+    expect_exit(&site.director.spawn(&format!("{EVACUATE} 1s")), 1, &["stays drained"]);
+    assert_eq!(sysctls(&site.director), "0\n0\n");
+
+    for signal in [Signal::SIGTERM, Signal::SIGKILL] {
+        let evacuation = start_waiting(&site);
+        assert_eq!(sysctls(&site.director), "1\n1\n");
+        evacuation.signal(signal);
+        wait(10 * SECONDS, "the sysctls are restored", || sysctls(&site.director) == "0\n0\n");
+        assert!(get(&open[0], "/").unwrap());
+    }
+
+    let evacuation = start_waiting(&site);
+    site.director.ok("tcpcheck resume 10.0.0.1");
+    expect_exit(&evacuation, 1, &["resumed meanwhile"]);
+    drop(open);
+    site.director.ok(&format!("{EVACUATE} 20s"));
+    assert!(!has_first_server(&site));
+}
+
+#[test]
+fn evacuation_lasts_until_the_resume() {
+    let site = Site::new(STICKY);
+    let evacuate = format!("{EVACUATE} 1s");
+    for command in [&evacuate, &evacuate, "tcpcheck drain 10.0.0.1", "tcpcheck reload"] {
+        site.director.ok(command);
+        assert!(!has_first_server(&site), "{command}");
+    }
+
+    let _daemon = restart_daemon(&site, "");
+    let status = site.director.tcpcheck_status();
+    assert!(status.is_healthy());
+    assert_eq!(status.compared.unwrap().drains, ["10.0.0.1"]);
+    assert!(!has_first_server(&site));
+
+    site.director.ok("tcpcheck resume 10.0.0.1 --wait 10s");
+    site.director.ok("tcpcheck drain 10.0.0.1");
+    assert!(has_first_server(&site));
+}
+
+#[test]
+fn sticky_clients_of_another_drained_server_prevent_it() {
+    let site = Site::new(STICKY);
+    let _open = on_first_server(&site, || site.idle_connections());
+    expect_exit(&site.director.spawn("tcpcheck drain 10.0.0.1"), 0, &["sticky clients", "--evacuate"]);
+    let evacuation = site.director.spawn("tcpcheck drain 10.0.0.2 --evacuate --wait 1m");
+    expect_exit(&evacuation, 1, &["10.0.0.1:80 has weight 0"]);
+    assert_eq!(site.drained_count(), 1);
+}
+
+#[test]
+fn last_working_server_is_never_evacuated() {
+    let site = Site::new(ROUND_ROBIN);
+    let _open = site.idle_connections();
+    let evacuation = start_waiting(&site);
+    site.servers[1].0.write("/run/broken", "");
+    expect_exit(&evacuation, 1, &["lacks its quorum", "tcpcheck resume 10.0.0.1"]);
+    expect_exit(&site.director.spawn(&format!("{EVACUATE} 1m")), 1, &["nothing is changed"]);
+
+    site.director.ok("tcpcheck resume 10.0.0.1");
+    expect_exit(&site.director.spawn(&format!("{EVACUATE} 1m")), 1, &["nothing is drained"]);
+    assert_eq!(site.drained_count(), 0);
+}
+
+#[test]
+fn udp_flow_moves_after_the_wait() {
+    let site = Site::new(ROUND_ROBIN);
+    site.director
+        .load_rules("-A -u 10.0.1.100:7\n-a -u 10.0.1.100:7 -r 10.0.0.1\n-a -u 10.0.1.100:7 -r 10.0.0.2\n");
+    let listeners =
+        site.servers.each_ref().map(|(host, _)| host.on_net(|| UdpSocket::bind("0.0.0.0:7").unwrap()));
+    let client = site.client.on_net(|| UdpSocket::bind("0.0.0.0:0").unwrap());
+    let assert_reaches = |server: &UdpSocket| {
+        client.send_to(b"x", "10.0.1.100:7").unwrap();
+        server.set_read_timeout(Some(5 * SECONDS)).unwrap();
+        server.recv(&mut [0]).unwrap();
+    };
+
+    on_first_server(&site, || assert_reaches(&listeners[0]));
+    expect_exit(&site.director.spawn(&format!("{EVACUATE} 5s")), 0, &["1 UDP flow ended"]);
+    assert_reaches(&listeners[1]);
+}

@@ -1,0 +1,51 @@
+//! Decides whether an evacuation would harm a service, or the clients of another server.
+
+use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::ServerState;
+use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_protocol::tcpcheck::{Drained, Status};
+
+use crate::commands::drain_wait::TableEntries;
+
+/// Why the servers must not be evacuated now.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Refusal {
+    #[error("{1} lacks its quorum without {0}; see 'tcpcheck status'")]
+    Needed(Endpoint, String),
+    #[error(
+        "{0} has weight 0 in {1}, so its sticky clients would move too; put it back into service, or evacuate both in one command"
+    )]
+    MovesOthers(Endpoint, ServiceKey),
+}
+
+/// Fails if a service without its quorum has one of the servers in the table and up, even if it is drained.
+pub(super) fn check_quorum(status: &Status, servers: &[Drained]) -> Result<(), Refusal> {
+    for service in status.services.iter().filter(|service| !service.quorum) {
+        for server in service.servers.iter().filter(|server| server.up && !server.removed) {
+            let Ok(endpoint) = server.address.parse() else { continue };
+            if servers.iter().any(|one| one.selects(endpoint)) {
+                return Err(Refusal::Needed(endpoint, service.name.clone()));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns the entries of all persistent services.
+pub(super) fn persistent_entries(table: &Table) -> TableEntries {
+    let mut entries = TableEntries::new();
+    for (key, entry) in &table.services {
+        if entry.service.persistence.is_some() {
+            entries.extend(entry.servers.keys().map(|endpoint| (*key, *endpoint)));
+        }
+    }
+    entries
+}
+
+/// Fails if `expire_quiescent_template`, which applies to the whole host, would move clients of these servers.
+pub(super) fn check_other_servers(others: &[(ServiceKey, ServerState)]) -> Result<(), Refusal> {
+    match others.iter().find(|(_, other)| other.server.weight == 0 && other.persistent > 0) {
+        Some((key, other)) => Err(Refusal::MovesOthers(other.endpoint, *key)),
+        None => Ok(()),
+    }
+}

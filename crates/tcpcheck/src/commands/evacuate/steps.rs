@@ -1,0 +1,173 @@
+//! The steps of an evacuation: drain, turn on the sysctls, wait, remove the servers, and restore the sysctls.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use lvs_core::ipvs::Ipvs;
+use lvs_core::ipvs::table::Table;
+use lvs_core::sys::netlink::ipvs;
+use lvs_core::sys::output::Results;
+use lvs_core::sys::poll::Poll;
+use lvs_core::sys::{clock, file};
+use lvs_core::text::pluralize;
+use lvs_protocol::tcpcheck::{Client, Request};
+
+use super::end_conditions::{Fate, Sample, Traffic, drops_connections_at_once};
+use super::preconditions::{check_other_servers, check_quorum, persistent_entries};
+use crate::commands::client::print_response;
+use crate::commands::drain::{
+    MAX_SERVERS_PER_REQUEST, ServersArgs, entries, restore_sysctls, warn_on_backup,
+};
+use crate::commands::drain_wait::{
+    DrainWait, TableEntries, check_still_drained, read_entries, stays_drained,
+};
+use crate::drain::evacuation::must_leave;
+use crate::drain::roll_sysctls::{MOVE_REUSED_PORTS, Sysctls, is_off};
+use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
+use crate::table::reset_sysctl;
+
+/// The sysctl without which the kernel does not update its packet counters.
+const COUNT_PACKETS: &str = "net/ipv4/vs/run_estimation";
+/// How long the sysctls stay on after a removal, while the kernel drops the server's connections.
+const FLUSH_TIME: Duration = Duration::from_secs(2);
+
+/// Runs `tcpcheck drain --evacuate`.
+///
+/// # Errors
+/// Fails if the evacuation is refused, which changes nothing, or if its wait fails, which leaves a plain drain.
+pub(crate) fn run(args: &ServersArgs, timeout: Duration) -> Result<()> {
+    ensure!(
+        args.servers.len() <= MAX_SERVERS_PER_REQUEST,
+        "--evacuate takes at most {MAX_SERVERS_PER_REQUEST} addresses at a time"
+    );
+    let evacuation = Evacuation::read(args)?;
+
+    let mut sysctls = Sysctls::lock_for_evacuation()?;
+    let result = evacuation.run(&mut sysctls, timeout);
+    restore_sysctls(&sysctls, &evacuation.daemon);
+    let last = result?;
+
+    if last.left.active > 0 {
+        let connections = pluralize(last.left.active.try_into()?, "idle connection");
+        Results::print(&format!("{connections} remained, without a packet for 2 minutes\n"));
+    }
+    if last.flows > 0 {
+        Results::print(&format!("{} ended\n", pluralize(last.flows.try_into()?, "UDP flow")));
+    }
+    for server in &args.servers {
+        Results::print(&format!("{server} is evacuated on this director\n"));
+    }
+    Ok(())
+}
+
+struct Evacuation<'a> {
+    args: &'a ServersArgs,
+    daemon: Client,
+    /// The kernel's table at the start.
+    table: Table,
+    /// The servers' entries, including those that the kernel lacks.
+    entries: TableEntries,
+    /// Those of the entries that the last step removes.
+    leaving: TableEntries,
+    drops_at_once: bool,
+}
+
+impl<'a> Evacuation<'a> {
+    fn read(args: &'a ServersArgs) -> Result<Self> {
+        let entries = entries(args)?;
+        let table = ipvs::Client::open()?.read()?;
+        let mut leaving = TableEntries::new();
+        for &(key, endpoint) in &entries {
+            let Some(found) = table.services.get(&key) else { continue };
+            if must_leave(&key, &found.service.scheduler, found.service.persistence.is_some()) {
+                leaving.insert((key, endpoint));
+            }
+        }
+
+        let release = file::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
+        let drops_at_once = drops_connections_at_once(&release);
+        Ok(Self { args, daemon: args.daemon.client()?, table, entries, leaving, drops_at_once })
+    }
+
+    /// Evacuates the servers, and returns their counters at the end of the wait.
+    fn run(&self, sysctls: &mut Sysctls, timeout: Duration) -> Result<Sample> {
+        let persistent = persistent_entries(&self.table);
+        let has_sticky_clients = !persistent.is_disjoint(&self.entries);
+        if has_sticky_clients && is_off(MOVE_PERSISTENT_CLIENTS) {
+            let others = read_entries(&(&persistent - &self.entries))?;
+            check_other_servers(&others).context("nothing is changed")?;
+        }
+        check_quorum(&self.daemon.status()?, &self.args.servers).context("nothing is changed")?;
+
+        print_response(&self.daemon.send(&Request::BeginEvacuation(self.args.servers.clone()))?);
+        warn_on_backup(self.args);
+        let last = self.move_clients(sysctls, timeout, has_sticky_clients)?;
+        self.remove()?;
+        Ok(last)
+    }
+
+    fn move_clients(
+        &self,
+        sysctls: &mut Sysctls,
+        timeout: Duration,
+        has_sticky_clients: bool,
+    ) -> Result<Sample> {
+        let servers = &self.args.servers;
+        let mut traffic = Traffic::new(clock::now(), timeout, !is_off(COUNT_PACKETS));
+        let mut wait = DrainWait::start(servers, timeout)?;
+        loop {
+            // A run of `sysctl --system` may turn them off meanwhile.
+            sysctls.enable(MOVE_REUSED_PORTS)?;
+            if has_sticky_clients {
+                sysctls.enable(MOVE_PERSISTENT_CLIENTS)?;
+            }
+
+            // A daemon that does not respond may be restarting, which keeps its drains.
+            if let Ok(status) = self.daemon.status() {
+                check_still_drained(&status, servers)?;
+                if let Err(refusal) = check_quorum(&status, servers) {
+                    bail!("{refusal}; {}", stays_drained(servers));
+                }
+            }
+
+            let sample = self.sample(sysctls)?;
+            match traffic.observe(&sample, clock::now()) {
+                Some(obstacle) => wait.pause(sample.left, &obstacle.to_string())?,
+                None => return Ok(sample),
+            }
+        }
+    }
+
+    fn sample(&self, sysctls: &Sysctls) -> Result<Sample> {
+        let is_sysctl_temporary = sysctls.is_temporary(MOVE_REUSED_PORTS) || reset_sysctl::is_left_over()?;
+        let mut sample = Sample::default();
+        for (key, server) in read_entries(&self.entries)? {
+            let fate = if self.drops_at_once && self.leaving.contains(&(key, server.endpoint)) {
+                Fate::Dropped
+            } else if is_sysctl_temporary {
+                Fate::Kept
+            } else {
+                Fate::Rescheduled
+            };
+            sample.add(&key, &server, fate);
+        }
+        Ok(sample)
+    }
+
+    fn remove(&self) -> Result<()> {
+        self.daemon.send(&Request::FinishEvacuation(self.args.servers.clone()))?;
+        if self.leaving.is_empty() {
+            return Ok(());
+        }
+
+        Poll::new()?.wait(Some(clock::now() + FLUSH_TIME), &mut Vec::new())?;
+        // The daemon goes by its configuration, which lacks persistence that was added by hand.
+        if let Some((key, server)) = read_entries(&self.leaving)?.first() {
+            bail!(
+                "{key} still has {}, so clients can return; remove it with 'tcpcheck drain --now'",
+                server.endpoint
+            );
+        }
+        Ok(())
+    }
+}

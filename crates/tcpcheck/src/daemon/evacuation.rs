@@ -1,0 +1,45 @@
+//! The daemon's part of `tcpcheck drain --evacuate`: its requests, and the cleanup after a killed command.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use lvs_core::sys::clock;
+use lvs_core::time::Time;
+use lvs_protocol::tcpcheck::{Drained, RequestError};
+
+use super::Daemon;
+use crate::control::drain_request::DrainRequest;
+use crate::drain::roll_sysctls::{has_evacuation, restore_killed_evacuation};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+impl Daemon {
+    /// Responds to `Request::BeginEvacuation`.
+    pub(super) fn begin_evacuation(&mut self, line: &str, servers: Vec<Drained>) -> Result<String> {
+        ensure!(self.table.is_some(), RequestError::NoTable);
+        self.watch_evacuation(clock::now());
+        self.change_drains(line, &DrainRequest::begin_evacuation(&self.monitor, servers)?)
+    }
+
+    /// Responds to `Request::FinishEvacuation`.
+    pub(super) fn finish_evacuation(&mut self, line: &str, servers: Vec<Drained>) -> Result<String> {
+        self.change_drains(line, &DrainRequest::finish_evacuation(&self.monitor, servers)?)?;
+        Ok(String::new())
+    }
+
+    /// Restores the sysctls if an evacuation was killed, and schedules the next call while one runs.
+    pub(super) fn watch_evacuation(&mut self, now: Time) {
+        self.evacuation_poll = None;
+        if self.table.is_none() {
+            return;
+        }
+
+        if let Err(e) = restore_killed_evacuation() {
+            log::warn!(
+                "cannot restore the sysctls of a killed evacuation: {e:#}; repeat it, or run 'tcpcheck resume'"
+            );
+        } else if has_evacuation() {
+            self.evacuation_poll = Some(now + POLL_INTERVAL);
+        }
+    }
+}
