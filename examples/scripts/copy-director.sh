@@ -8,7 +8,8 @@
 # It lists the changes first, and on a terminal asks before it makes them.
 # Open connections and other programs' services stay. Different options and VIPs
 # are only named, and a --drain-file is not copied: it replaces TO's drains at
-# the next reload.
+# the next reload. A server that FROM has evacuated is evacuated on TO as well,
+# which can take a few minutes.
 #
 # It names what it replaces. A rules file stays as FILE~, and TO's running table,
 # with its unsaved edits, as FILE.running~. Earlier backups get a number. To
@@ -40,13 +41,15 @@ quietly() { # COMMAND...: shows its output only if it fails
 
 running_table() { ipvsctl export --format rules --own; }
 
-# Prints one line for each rule, drain and option, for a rules file with edits
-# that are not loaded, and for different VIPs. Each line begins with its kind.
+# Prints one line for each rule, drain, evacuation and option, for a rules file
+# with edits that are not loaded, and for different VIPs. Each line begins with
+# its kind.
 describe() {
   [ -n "$(status_strings check_options)" ] ||
     fail "$HOSTNAME must run this release of 'tcpcheck watch --rules', with the default socket"
   running_table | sed 's/^/rule /'
   status_strings drains | sed 's/^/drain /'
+  status_strings evacuated | sed 's/^/evacuation /'
   status_strings check_options | sed 's/^/option tcpcheck /'
   { grep -s ^VRRPD_OPTIONS= /etc/default/lvs-tools || true; } |
     { grep -oE -- "--vip[ =]+[^ \"']+" || true; } |
@@ -164,7 +167,17 @@ with_idle_drains() { # RULES DRAINS
     { print }' <(running_table) <(echo "$2") <(echo "$1")
 }
 
-receive() { # RULES DRAINS
+# A server that cannot be evacuated, as under release 0.6.0, keeps its plain drain.
+evacuate_all() { # SERVERS
+  local servers output
+  [ -n "$1" ] || return 0
+  mapfile -t servers <<<"$1"
+  output=$(tcpcheck drain "${servers[@]}" --evacuate --wait 5m 2>&1) && return 0
+  printf 'copy-director.sh: warning: on %s, %s is drained but not evacuated:\n%s\n' \
+    "$director" "${servers[*]}" "$output" >&2 || true
+}
+
+receive() { # RULES DRAINS EVACUATIONS
   back_up_running_table "$1"
   # A server can be drained only once it is in the table.
   load "$(with_idle_drains "$1" "$2")"
@@ -172,6 +185,7 @@ receive() { # RULES DRAINS
   load "$1"
   # With a --drain-file, that reload has replaced the drains.
   set_drains "$2"
+  evacuate_all "$3"
   describe
 }
 
@@ -218,9 +232,14 @@ changes() { # OLD NEW
   differences drain "$1" "$2"
 }
 
+missing_evacuations() { differences evacuation "$target" "$source" | sed -n '/^add /p'; }
+
 print_plan() {
   local planned
-  planned=$(changes "$target" "$source")
+  planned=$(
+    changes "$target" "$source"
+    missing_evacuations
+  )
   [ -z "$planned" ] || printf 'Changes on %s:\n%s\n' "$to" "$planned"
   print_edited_file "$to" "$target"
   print_edited_file "$from" "$source"
@@ -247,7 +266,8 @@ if [ -n "$planned" ]; then
   fi
 fi
 
-target=$(on "$to" receive "$rules" "$(lines_of drain "$source")") ||
+evacuations=$(missing_evacuations | awk '{ print $NF }')
+target=$(on "$to" receive "$rules" "$(lines_of drain "$source")" "$evacuations") ||
   fail "the copy to $to is incomplete; run this command again"
 source=$(on "$from" save_and_describe) ||
   fail "cannot save the table on $from; run this command again"

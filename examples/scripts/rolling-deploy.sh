@@ -8,17 +8,8 @@ set -euo pipefail
 update=$1
 shift
 
-# Without these settings, a drained server still gets persistent clients, and
-# clients that reuse the port of a closed connection.
-settings=(net.ipv4.vs.expire_quiescent_template net.ipv4.vs.expire_nodest_conn)
-before=$(sysctl "${settings[@]}")
-trap 'sysctl -q --load=- <<<"$before"' EXIT
-for name in "${settings[@]}"; do
-  sysctl -qw "$name=1"
-done
-
 for server in "$@"; do
-  tcpcheck drain "$server" --require-quorum --wait 10m --skip-inactive
+  tcpcheck drain "$server" --evacuate --wait 10m
   "$update" "$server"
   tcpcheck resume "$server" --wait "${START_TIMEOUT:-2m}"
 done

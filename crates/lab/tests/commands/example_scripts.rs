@@ -55,6 +55,8 @@ fn rolling_deployment(options: &str) {
     let (host, _daemons) = director(&cluster, 100, 443, options);
     // Like a busy proxy, the client reuses ports for which the director still has entries.
     cluster.client.ok(&["sysctl", "-w", "net.ipv4.ip_local_port_range=40000 40015"]);
+    // An evacuation waits for the closed connections, by default for two minutes.
+    host.ok("ipvsctl --set 0 10 0");
     host.ok("vrrpd is-master --wait 20s");
     let client = cluster.start_client(443, 10);
     expect_servers(&client, &["r102", "r103"]);

@@ -83,6 +83,18 @@ fn table_and_drains_are_copied_and_other_services_stay() {
 }
 
 #[test]
+fn evacuation_is_copied() {
+    let sticky = format!("-A {WEB} -p 3600\n-a {WEB} -r 10.0.0.1\n-a {WEB} -r 10.0.0.2\n");
+    let [(from, _first), (to, _second)] = [(); 2].map(|()| director(&sticky, ""));
+    from.director.ok("tcpcheck drain 10.0.0.2 --evacuate --wait 10s");
+
+    assert!(copy(&from, &to).contains("add    evacuation 10.0.0.2"));
+    assert_eq!(to.weights(), [(1, 1)]);
+    assert_eq!(to.director.tcpcheck_status().evacuated, ["10.0.0.2"]);
+    assert!(!copy(&from, &to).contains("Changes"));
+}
+
+#[test]
 fn unsaved_edit_of_the_target_is_undone_and_can_be_restored() {
     let [(from, _first), (to, _second)] = [(); 2].map(|()| director(&web(&[(1, 1)]), ""));
     let commented = format!("# web\n{}", web(&[(1, 1)]));
