@@ -47,6 +47,8 @@ fn drop_policy_applies_unless_a_rule_accepts() {
     }
     for rule in [
         "ip protocol != 112 accept",
+        "ip protocol ipencap accept",
+        "meta l4proto { ipv6, ospf, ipv6-frag } accept",
         "iifname \"eth1\" accept",
         "ip daddr 224.0.0.5 accept",
         "ip6 nexthdr 112 accept",
