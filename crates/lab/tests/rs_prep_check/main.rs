@@ -8,6 +8,7 @@ mod duplicate_address;
 mod harmless_probes;
 mod heal;
 mod healthy;
+mod networks;
 mod paths;
 mod probed_servers;
 mod routing;

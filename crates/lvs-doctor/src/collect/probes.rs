@@ -69,7 +69,10 @@ fn master_interfaces(evidence: &Evidence, probes: &Probes, deadline: Time) -> Ve
     for probe in probes.completed().filter(|probe| probe.answers.len() > 1) {
         let Some(router) = evidence.router_of(probe.vip) else { continue };
         let Some(master) = evidence.daemons.master_of(&router.name) else { continue };
-        jobs.entry(master).or_insert_with(|| start(master, &[format!("--dev={}", router.interface)]));
+        // The instance may advertise on a heartbeat link.
+        let vip_link = evidence.network.other_link_to(probe.vip, &router.interface);
+        let device = vip_link.map_or(&router.interface, |link| &link.name);
+        jobs.entry((master, device)).or_insert_with(|| start(master, &[format!("--dev={device}")]));
     }
     let mut holders = Vec::new();
     for job in jobs.into_values() {

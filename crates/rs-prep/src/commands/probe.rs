@@ -14,16 +14,14 @@ use super::vip_args::{self, address};
 use crate::error::{FAILURE, SUCCESS};
 use crate::finding::{self, Finding};
 use crate::firewall;
-use crate::host::HostState;
 use crate::host::kernel::{Kernel, ipvs_table};
 use crate::output::Output;
 use crate::probe::findings;
-use crate::probe::packet_socket::PacketSocket;
+use crate::probe::networks::Networks;
 use crate::probe::survey::{Server, Survey};
 use crate::probe::syn_nat_tunnel::{self, RoutedResult};
-use crate::probe::targets::RealServers;
 use crate::probe::timing::Timing;
-use crate::probe::{SurveyOptions, removed_servers, run_survey, targets};
+use crate::probe::{Probe, instances, removed_servers, targets};
 
 /// The options of `probe`.
 #[derive(Debug, clap::Args)]
@@ -31,7 +29,7 @@ pub(crate) struct Args {
     /// The VIP
     #[arg(value_parser = address)]
     pub vip: IpAddr,
-    /// The interface towards the real servers [default: the one on their network, or on that of the VIP]
+    /// Use only this interface [default: the one on the VIP's network, and the one towards each server]
     #[arg(short, long, value_name = "IFACE", add = dynamic_candidates(interfaces))]
     pub dev: Option<String>,
     /// Also send a SYN to this port of each real server, at the VIP and at its own address
@@ -101,15 +99,31 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
             args.vip
         ));
     }
-    let device = args.dev.clone().map_or_else(|| default_device(&host, args.vip, &servers), Ok)?;
-    let mut wire = PacketSocket::on(&device)?;
-    let options = SurveyOptions { file: args.config.as_deref(), timeout: args.timeout, dad: args.dad };
-    let survey = run_survey(&mut wire, &host, &table, args.vip, &servers, options)?;
+
+    let instances = instances::read(args.config.as_deref(), args.vip);
+    let networks = match &args.dev {
+        Some(device) => Networks::single(device, &servers),
+        None => Networks::find(&host, args.vip, &instances, &servers)?,
+    };
+    let Args { vip, timeout, dad, .. } = *args;
+    let probe = Probe {
+        host: &host,
+        table: &table,
+        vip,
+        instances: &instances,
+        servers: &servers,
+        networks,
+        timeout,
+        dad,
+    };
+    let (survey, others) = probe.run()?;
     let timing = Timing::without_deadline(args.timeout);
     let routed = syn_nat_tunnel::probe(&host, &survey.served, &servers.routed, rules.as_ref(), timing)?;
+
     let mut found = findings::evaluate(&survey);
+    found.extend(others.iter().flat_map(findings::evaluate));
     found.extend(routed.iter().filter_map(RoutedResult::finding));
-    let report = report(&survey, &routed, &found);
+    let report = report(&survey, &others, &routed, &found);
     if args.json {
         out.line(serde_json::to_string(&report)?)?;
     } else {
@@ -118,21 +132,8 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
     Ok(if report.well { SUCCESS } else { FAILURE })
 }
 
-/// Returns the interface on the network of the first real server that must hold the VIP, or else of the VIP itself.
-fn default_device(host: &HostState, vip: IpAddr, servers: &RealServers) -> Result<String> {
-    let direct = servers.targets.iter().map(|server| server.rip);
-    let mut candidates = direct.chain([vip]).chain(servers.routed.iter().map(|server| server.endpoint.addr));
-    let with_arp = || host.addresses.iter().filter(|own| !host.lacks_arp(&own.device));
-    let network = |addr| with_arp().filter(|own| own.prefix.contains(addr)).min_by_key(|own| own.prefix.len);
-    let connected = candidates.find_map(network).map(|own| &own.device);
-    let default_route = host.routes.iter().find(|route| route.to.contains(vip)).map(|route| &route.device);
-    connected
-        .or(default_route)
-        .cloned()
-        .with_context(|| format!("{vip}: no interface has a route to it; specify one with --dev"))
-}
-
-fn report(survey: &Survey, routed: &[RoutedResult], findings: &[Finding]) -> ProbeReport {
+/// Combines the survey of the VIP's network with those of the other networks.
+fn report(survey: &Survey, others: &[Survey], routed: &[RoutedResult], findings: &[Finding]) -> ProbeReport {
     let answer = |mac: &Mac| Holder {
         mac: mac.to_string(),
         address: survey.address_of(*mac),
@@ -143,15 +144,19 @@ fn report(survey: &Survey, routed: &[RoutedResult], findings: &[Finding]) -> Pro
         macs: server.macs.iter().map(ToString::to_string).collect(),
         ports: server.ports.clone(),
     };
+    let all = || others.iter().chain([survey]);
+    let mut servers: Vec<_> = all().flat_map(Survey::selected).map(server).collect();
+    servers.sort_by_key(|server| server.rip);
+
     ProbeReport {
         well: finding::ready(findings),
         vip: survey.vip,
         held_here: survey.held_here,
         answers: survey.answers.iter().map(answer).collect(),
-        servers: survey.selected().map(server).collect(),
+        servers,
         routed: routed.iter().map(RoutedResult::report).collect(),
         findings: findings.iter().map(Finding::report).collect(),
-        not_checked: Vec::from_iter(untested_announcements(survey)),
+        not_checked: Vec::from_iter(all().find_map(untested_announcements)),
     }
 }
 
@@ -196,7 +201,7 @@ fn print(out: &mut Output, survey: &Survey, routed: &[RoutedResult], report: &Pr
     if survey.dad && survey.answers.is_empty() {
         out.done(format_args!("no other host answers for {vip}"))?;
     }
-    for server in &survey.servers {
+    for server in &report.servers {
         for tested in &server.ports {
             let at = Endpoint::new(server.rip, tested.port);
             out.done(format_args!("{at}: RIP {}, VIP {}", tested.rip, tested.vip))?;

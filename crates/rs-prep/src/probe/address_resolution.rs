@@ -29,6 +29,7 @@ impl Survey {
         Self {
             vip,
             device: device.to_owned(),
+            vip_device: device.to_owned(),
             dad: false,
             tests_announcements: false,
             held_here: host.answers_for(vip),
@@ -37,7 +38,7 @@ impl Survey {
             answers: Vec::new(),
             announcers: Vec::new(),
             masters: Vec::new(),
-            vrids: Vec::new(),
+            adverts: Vec::new(),
             servers: Vec::new(),
             known: Vec::new(),
         }

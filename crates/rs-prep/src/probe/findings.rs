@@ -60,21 +60,21 @@ fn announces(survey: &Survey, mac: Mac) -> Finding {
 }
 
 fn with_leak_advice(finding: Finding, survey: &Survey, mac: Mac) -> Finding {
-    let (vip, device) = (survey.vip, shell::word(&survey.device));
+    let (vip, device) = (survey.vip, shell::word(&survey.vip_device));
     let there = survey.address_of(mac).map_or_else(|| mac.to_string(), |addr| addr.to_string());
     finding
         .advice(format!("on {there}: rs-prep check --fix {vip}"))
         .advice(format!("then on the director that holds it: rs-prep heal {vip} --dev {device}"))
 }
 
-/// Checks that exactly one director answers for the VIP, except in an active-active setup.
+/// Checks that exactly one director answers for the VIP on its network, except in an active-active setup.
 fn holders(survey: &Survey) -> Option<Finding> {
-    if survey.active_active {
+    if survey.active_active || !survey.is_on_vip_network() {
         return None;
     }
     let vip = survey.vip;
-    let others: Vec<_> = survey.answers.iter().filter(|mac| !survey.is_server(**mac)).collect();
-    let names: Vec<_> = others.iter().map(|mac| survey.name(**mac)).collect();
+    let others = survey.holders();
+    let names: Vec<_> = others.iter().map(|mac| survey.name(*mac)).collect();
     match (survey.held_here, names.as_slice()) {
         (true, []) | (false, [_]) => None,
         (false, []) if survey.dad => None,

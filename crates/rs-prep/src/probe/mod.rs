@@ -1,8 +1,11 @@
 //! Network probes for `probe` and `heal`: which hosts answer for a VIP, and whether the real servers accept its traffic.
 
 pub(crate) mod address_resolution;
+mod advert_listener;
 mod cache_repair;
 pub(crate) mod findings;
+pub(crate) mod instances;
+pub(crate) mod networks;
 pub mod packet_socket;
 pub(crate) mod paths;
 mod query_sender;
@@ -15,6 +18,5 @@ pub(crate) mod syn_nat_tunnel;
 pub(crate) mod targets;
 pub(crate) mod timing;
 mod vrrp_masters;
-mod vrrp_owners;
 
-pub(crate) use stages::{SurveyOptions, run_survey};
+pub(crate) use stages::Probe;

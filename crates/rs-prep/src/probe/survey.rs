@@ -1,19 +1,22 @@
 //! The responses that a probe collects for one VIP.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use lvs_core::addr::Mac;
 use lvs_protocol::rs_prep::PortResult;
 
+use super::advert_listener::Advert;
 use super::targets::ProbeTarget;
 
-/// The responses collected while probing one VIP.
+/// The responses collected while probing one VIP on one interface.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Survey {
     pub vip: IpAddr,
     /// The interface on which the probes were sent.
     pub device: String,
+    /// The interface on whose network clients resolve the VIP.
+    pub vip_device: String,
     /// True if the VIP may be unused, and ARP requests for it have no sender address (`--dad`).
     pub dad: bool,
     /// True if the SYNs make a server that lacks `arp_announce` show it.
@@ -30,8 +33,8 @@ pub(crate) struct Survey {
     pub announcers: Vec<Mac>,
     /// The responders that also send VRRP advertisements for the VIP.
     pub masters: Vec<Mac>,
-    /// With `--dad`, the VRID under which each of those responders advertises the VIP.
-    pub vrids: Vec<(Mac, u8)>,
+    /// The advertisement that identified each of those responders.
+    pub(super) adverts: Vec<(Mac, Advert)>,
     /// The real servers, sorted by address.
     pub servers: Vec<Server>,
     /// The kernel's neighbour table, used to show an IP address for a MAC address.
@@ -88,9 +91,33 @@ impl Survey {
         server.map(|server| server.rip).or_else(|| other().map(|(_, addr)| *addr))
     }
 
-    /// Returns the VRID under which the host of `mac` advertises the VIP.
+    /// With `--dad`, returns the VRID under which the host of `mac` advertises the VIP.
     pub(crate) fn vrid_of(&self, mac: Mac) -> Option<u8> {
-        self.vrids.iter().find(|(master, _)| *master == mac).map(|(_, vrid)| *vrid)
+        self.dad.then_some(self.advert_of(mac)?.vrid)
+    }
+
+    fn advert_of(&self, mac: Mac) -> Option<Advert> {
+        self.adverts.iter().find(|(master, _)| *master == mac).map(|(_, advert)| *advert)
+    }
+
+    pub(super) fn is_on_vip_network(&self) -> bool {
+        self.device == self.vip_device
+    }
+
+    /// Returns one MAC address for each host that answered for the VIP, except for leaking real servers.
+    pub(super) fn holders(&self) -> Vec<Mac> {
+        let (mut holders, mut senders) = (Vec::new(), BTreeSet::new());
+        for &mac in self.answers.iter().filter(|mac| !self.is_server(**mac)) {
+            if self.advert_of(mac).is_none_or(|advert| senders.insert(advert.sender)) {
+                holders.push(mac);
+            }
+        }
+        holders
+    }
+
+    /// Returns true if a host that is not known to be master answered for the VIP.
+    pub(super) fn has_unknown_responder(&self) -> bool {
+        self.answers.iter().any(|mac| !self.masters.contains(mac))
     }
 
     pub(super) fn is_master(&self, server: &Server) -> bool {

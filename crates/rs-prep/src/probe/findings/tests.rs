@@ -24,6 +24,7 @@ pub(in crate::probe) fn survey() -> Survey {
     Survey {
         vip: "192.168.15.111".parse().unwrap(),
         device: "ens192".to_owned(),
+        vip_device: "ens192".to_owned(),
         dad: false,
         tests_announcements: true,
         held_here: true,
@@ -32,7 +33,7 @@ pub(in crate::probe) fn survey() -> Survey {
         answers: vec![],
         announcers: vec![],
         masters: vec![],
-        vrids: vec![],
+        adverts: vec![],
         servers: vec![server(102, &[]), server(103, &[])],
         known: vec![(mac(101), "192.168.15.101".parse().unwrap())],
     }

@@ -10,6 +10,7 @@ use lvs_protocol::sysctl_command::set_permanently;
 
 use crate::finding::Finding;
 use crate::host::{HostState, Nic};
+use crate::probe::networks::without_vmac;
 use crate::probe::syn_nat_tunnel::{ONE_WAY_PORTS, RoutedServer, UNUSED_PORT};
 use crate::probe::targets::ANY_PORT;
 
@@ -82,18 +83,6 @@ pub(super) fn look_up<'a>(rtnl: &mut Rtnl, host: &'a HostState, path: Path) -> L
         return Lookup::Decided(Observation::Fails(forwarding_finding(path, nic).report()));
     }
     Lookup::Probe(Route { path, device: without_vmac(host, nic, rip), gateway: route.gateway })
-}
-
-/// Prefers a real interface on the server's network to a VMAC, whose only addresses are VIPs.
-fn without_vmac<'a>(host: &'a HostState, nic: &'a Nic, rip: IpAddr) -> &'a str {
-    if nic.mac.is_virtual_router() {
-        for own in host.addresses.iter().filter(|own| own.prefix.contains(rip)) {
-            if host.nic(&own.device).is_some_and(|other| other.arp && !other.mac.is_virtual_router()) {
-                return &own.device;
-            }
-        }
-    }
-    &nic.name
 }
 
 /// Returns false if the kernel certainly drops the replies that arrive on `nic` or on a VMAC.
