@@ -25,6 +25,22 @@ fn strict_rp_filter_drops_one_client_network() {
     assert_dropped(server, &sender, false);
 }
 
+#[test]
+fn strict_interface_outside_the_subnet_of_the_vip_is_noted() {
+    let (pair, _sender, _remote_hosts) = two_nics();
+    let (server, up) = (&pair.server, "rs-prep up 192.168.15.111");
+    assert!(server.ok(up).contains("rp_filter 1 is in effect on ens224"));
+
+    let check = server.run("rs-prep check --json");
+    assert_eq!((check.status, codes(&check)), (0, set(&[])), "{check}");
+    let note = &report(&check)["notes"][0];
+    assert_eq!(note["subject"], "ens224", "{check}");
+
+    server.ok("mkdir -p /etc/sysctl.d");
+    server.ok(&["sh", "-c", note["commands"][0].as_str().unwrap()]);
+    assert!(!server.ok(up).contains("rp_filter"));
+}
+
 /// A rule sends replies from the VIP to a separate table, so the main table's default route does not apply.
 #[test]
 fn policy_routing_is_respected() {

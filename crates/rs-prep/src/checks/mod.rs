@@ -11,7 +11,7 @@ pub(crate) mod next_boot;
 mod notes;
 mod redirect;
 mod removal_safety;
-mod rp_filter;
+pub(crate) mod rp_filter;
 mod run_all;
 mod tunnel;
 mod vip_address;

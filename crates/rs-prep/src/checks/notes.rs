@@ -1,6 +1,7 @@
-//! Notes about VIPs that a network manager may expose or may have removed, and about addresses that may be VIPs.
-//! They never affect the result of `check`.
+//! Notes about VIPs that a network manager may expose or may have removed, addresses that may be VIPs, and
+//! interfaces that may drop clients. They never affect the result of `check`.
 
+use super::rp_filter;
 use crate::cluster::expected::Expected;
 use crate::cluster::vip::Vip;
 use crate::finding::Finding;
@@ -31,6 +32,12 @@ pub(crate) fn notes(host: &HostState, expected: &Expected, observed: &Observed) 
             if host.addresses_of(vip.addr).any(is_global) {
                 notes.push(global_scope(*vip, observed.persisted.as_ref()));
             }
+        }
+    }
+    for nic in &observed.filtering_nics {
+        let has_finding = observed.routing.filtered.iter().any(|filtered| filtered.nic == *nic);
+        if !has_finding {
+            notes.push(rp_filter::note(nic));
         }
     }
     notes

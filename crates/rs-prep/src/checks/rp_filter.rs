@@ -2,6 +2,7 @@
 
 use lvs_core::addr::Family;
 use lvs_core::sys::sysctl::Key;
+use lvs_protocol::sysctl_command::set_permanently;
 
 use crate::cluster::expected::Expected;
 use crate::finding::Finding;
@@ -42,6 +43,16 @@ pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observe
         Some(make("rp-filter", &nic.name, sentence).steps(vec![step]))
     });
     found.collect()
+}
+
+/// Notes an interface that would drop distant clients. A real server cannot tell whether a director uses it.
+pub(crate) fn note(interface: &str) -> Finding {
+    let sentence = format!(
+        "rp_filter 1 is in effect on {interface}, but the route to distant clients uses another interface: if a \
+         director forwards their packets to {interface}, they are dropped, although its health checks pass"
+    );
+    let key = Key::conf(Family::Inet, interface, "rp_filter");
+    Finding::note("rp-filter", interface, sentence).command(set_permanently(&key.to_string(), 2))
 }
 
 fn set_loose_mode(interface: &str, from: i32) -> Step {

@@ -7,12 +7,13 @@ use clap::ValueEnum;
 
 use super::persist_option::{self, BootFiles};
 use super::vip_args::{VipArgs, skip_unconfigured_tunnels, vip_constructor};
+use crate::checks::rp_filter;
 use crate::cluster::vip::Vip;
 use crate::error::{SUCCESS, UsageError};
 use crate::host::kernel::Kernel;
 use crate::host::step::Step;
 use crate::host::{HostState, run_steps};
-use crate::observe::persisted;
+use crate::observe::{persisted, route_lookups};
 use crate::output::{Output, print_notice};
 use crate::plan::address_labels;
 use crate::plan::up_steps;
@@ -139,7 +140,12 @@ fn add_vips(
         }
         return Err(failed.error);
     }
-    report(out, &host, vips, &steps)
+    report(out, &host, vips, &steps)?;
+
+    for nic in route_lookups::filtering_nics(&host, vips, |flow| kernel.route_lookup(flow)) {
+        out.notes(&[rp_filter::note(&nic).report()])?;
+    }
+    Ok(())
 }
 
 /// Plans the steps. Invalid options become a [`UsageError`], so that they exit with status 2.

@@ -32,6 +32,8 @@ pub(crate) struct Observed {
     pub routers: Gateways,
     /// The next hop of replies for each NAT real server address.
     pub nat_replies: Vec<nat_reply_path::ReplyPath>,
+    /// The interfaces on which `rp_filter` would drop distant clients, whether or not a director uses them.
+    pub filtering_nics: Vec<String>,
     /// The number of packets that the reverse path filter has dropped.
     pub rp_filter_drops: u64,
     /// ifcfg files of `lo` that let ifup announce the VIP.
@@ -71,6 +73,7 @@ pub(crate) fn observe(kernel: &mut Kernel, host: &HostState, expected: &Expected
         routers: gateway_arp_query::query_with_forwarding(host, expected, &routing),
         routing,
         nat_replies: nat_reply_path::reply_paths(kernel, host, &expected.nat),
+        filtering_nics: route_lookups::filtering_nics(host, &expected.vips, |flow| kernel.route_lookup(flow)),
         rp_filter_drops: proc_net::counter("netstat", "IPReversePathFilter"),
         announcing_ifcfg: boot_config::announcing_ifcfg_files(),
         ipvs_table: ipvs_table(),

@@ -8,7 +8,7 @@ use lvs_core::addr::{Family, Prefix};
 use lvs_core::sys::rtnl::Flow;
 
 use crate::cluster::expected::Expected;
-use crate::cluster::vip::Vip;
+use crate::cluster::vip::{Forwarding, Vip};
 use crate::host::kernel::RouteLookup;
 use crate::host::{HostState, Nic, Route};
 
@@ -75,6 +75,33 @@ pub(crate) fn look_up(
         }
     }
     routing
+}
+
+/// Returns every interface on which strict `rp_filter` would drop the distant clients of a VIP with direct routing.
+pub(crate) fn filtering_nics(
+    host: &HostState,
+    vips: &[Vip],
+    mut route_lookup: impl FnMut(&Flow) -> RouteLookup,
+) -> Vec<String> {
+    let client = distant(host, Family::Inet);
+    let mut direct = Vec::new();
+    for vip in vips.iter().filter(|vip| vip.addr.is_ipv4() && vip.forwarding == Forwarding::Direct) {
+        // Without any route back, as early during a boot, loose mode would not help.
+        let reply = Flow { to: client, from: Some(vip.addr), on: None };
+        if direct.len() < MAX_LOOKUPS && matches!(route_lookup(&reply), RouteLookup::Routed { .. }) {
+            direct.push(vip.addr);
+        }
+    }
+
+    let mut found = Vec::new();
+    for nic in host.arp_nics().filter(|nic| nic.up && host.effective_rp_filter(nic) == 1) {
+        let mut requests =
+            direct.iter().map(|vip| Flow { to: *vip, from: Some(client), on: Some(nic.index) });
+        if host.has_ipv4(&nic.name) && requests.any(|flow| route_lookup(&flow) == RouteLookup::Filtered) {
+            found.push(nic.name.clone());
+        }
+    }
+    found
 }
 
 /// A gateway that replies pass through.
