@@ -1,6 +1,6 @@
-//! Interfaces that appear, disappear, or are recreated before the daemon notices.
+//! Interfaces that appear, disappear, change their MAC address, or are recreated before the daemon notices.
 
-use lab::fixtures::vrrp_routers::{VRRPD, file, holds};
+use lab::fixtures::vrrp_routers::{VRRPD, file, holds, router};
 use lab::{Lab, SECONDS, Signal, wait};
 use lvs_core::sys::clock;
 
@@ -66,4 +66,20 @@ fn interface_can_appear_disappear_and_return() {
         });
     }
     assert_eq!(daemon.stop(10 * SECONDS), 0);
+}
+
+#[test]
+fn master_announces_a_new_mac_address() {
+    // Without the second burst, no other announcement follows the takeover.
+    let host = router(&file(100, "garp_master_delay 0"));
+    let neighbor = host.lab().host("gw", &["192.168.15.1/21"]);
+    neighbor.ok("ip neighbor add 192.168.15.111 lladdr 02:00:00:00:00:01 dev ens192 nud stale");
+    let has_learned = |mac: &str| neighbor.ok("ip neighbor show 192.168.15.111").contains(mac);
+    let _daemon = host.spawn(VRRPD);
+    wait(10 * SECONDS, "the takeover", || has_learned("02:00:c0:a8:0f:64"));
+
+    for mac in ["02:00:00:00:00:02", "02:00:00:00:00:03"] {
+        host.ok(&format!("ip link set ens192 address {mac}"));
+        wait(10 * SECONDS, "the announcement", || has_learned(mac));
+    }
 }

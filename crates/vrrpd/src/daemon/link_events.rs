@@ -10,7 +10,8 @@ use crate::daemon::{Daemon, Wakeup};
 use crate::host::interface_and_source::floating_addresses;
 use crate::host::sockets::vrrp_sockets::VrrpSocket;
 use crate::host::vmac;
-use crate::protocol::event::Input;
+use crate::instance::Instance;
+use crate::protocol::event::{Input, State};
 
 impl<S: ConfigSource> Daemon<S> {
     /// Resolves each instance's interface and source address, opens missing sockets, and updates the tracked state.
@@ -116,6 +117,33 @@ impl<S: ConfigSource> Daemon<S> {
             self.reconciler.observe(&changes, clock::now());
             self.reconciler.restore_primary_addresses(&mut self.network, clock::now());
             self.find_interfaces();
+            self.announce_mac_changes();
+        }
+    }
+
+    /// Updates the neighbors' caches for the VIPs of an interface with a new MAC address, such as a bridge that
+    /// has lost a port.
+    fn announce_mac_changes(&mut self) {
+        let changed = self.network.host.take_mac_changes();
+        if changed.is_empty() {
+            return;
+        }
+
+        for at in 0..self.instances.len() {
+            let Instance { spec, router, .. } = &self.instances[at];
+            if router.state() != State::Master {
+                continue;
+            }
+
+            let mut links = spec.vips.iter().filter_map(|vip| spec.vip_link(vip, &self.network.host));
+            if let Some(link) = links.find(|link| changed.contains(&link.index)) {
+                log::info!(
+                    "{}: the MAC address of {} has changed; announcing the VIPs",
+                    spec.name,
+                    link.name
+                );
+                self.handle_input(at, Input::Garp, clock::now());
+            }
         }
     }
 }

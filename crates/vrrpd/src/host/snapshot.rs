@@ -1,6 +1,6 @@
 //! The host's links and addresses, kept current from the kernel's notifications.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
 use lvs_core::addr::{Family, Mac, Prefix};
@@ -15,6 +15,8 @@ pub struct HostSnapshot {
     addresses: BTreeMap<u64, Address>,
     /// An index into `addresses`, so that a lookup need not scan tens of thousands of addresses.
     sequence_by_key: BTreeMap<AddressKey, u64>,
+    /// The result of the next [`Self::take_mac_changes`].
+    mac_changes: BTreeSet<u32>,
 }
 
 /// Identifies an address by interface index, prefix and peer.
@@ -130,7 +132,10 @@ impl HostSnapshot {
     /// Replaces the snapshot with a fresh dump after notifications were lost, and discards the queued `changes`. They are
     /// older than the dump, because the kernel drops the newest notifications.
     pub fn renew(&mut self, read: Self, changes: &mut Vec<Change>) {
-        *self = read;
+        for link in &read.links {
+            self.record_mac_change(link);
+        }
+        *self = Self { mac_changes: self.take_mac_changes(), ..read };
         changes.retain(|change| *change == Change::Lost);
     }
 
@@ -139,6 +144,7 @@ impl HostSnapshot {
     pub fn apply(&mut self, change: &Change) -> bool {
         match change {
             Change::Link(l) => {
+                self.record_mac_change(l);
                 self.links.retain(|old| old.index != l.index);
                 self.links.push(l.clone());
             }
@@ -156,6 +162,17 @@ impl HostSnapshot {
             Change::Lost => (),
         }
         true
+    }
+
+    /// Returns the indexes of the interfaces whose MAC address has changed since the last call.
+    pub fn take_mac_changes(&mut self) -> BTreeSet<u32> {
+        std::mem::take(&mut self.mac_changes)
+    }
+
+    fn record_mac_change(&mut self, link: &Link) {
+        if self.mac(link.index).zip(link.mac).is_some_and(|(old, new)| old != new) {
+            self.mac_changes.insert(link.index);
+        }
     }
 
     /// Inserts or updates an address. Returns true if it is new or its eligibility as a source address has changed.
