@@ -3,6 +3,7 @@
 mod faults;
 mod healthy;
 mod loopback_vip;
+mod networks;
 mod packets;
 mod planned_clusters;
 mod shared_servers;

@@ -3,7 +3,9 @@
 use std::fmt;
 use std::net::IpAddr;
 
+use lvs_core::addr::Family;
 use lvs_core::runtime::firewall;
+use lvs_core::sys::sysctl::Key;
 use lvs_core::time::Time;
 
 use super::advert_evidence::AdvertOutcome;
@@ -111,12 +113,19 @@ impl fmt::Display for Conflict {
     }
 }
 
-/// Describes advertisements that the local firewall drops, and the command that admits them.
+/// Describes advertisements that this host drops, and how to admit them. A capture cannot tell a firewall from
+/// `rp_filter`, which exists only for IPv4.
 pub(super) fn firewall_advice(spec: &Spec) -> String {
-    let command = firewall::allow_vrrp(spec.family);
+    let cause = format!("this host's firewall (packet filter) drops VRRP on {}", spec.interface);
+    let repair = format!("to allow it, run: {}", firewall::allow_vrrp(spec.family));
+    if spec.family == Family::Inet6 {
+        return format!("{cause}; {repair}");
+    }
+
+    let key = Key::conf(Family::Inet, &spec.interface, "rp_filter");
     format!(
-        "this host's firewall (packet filter) drops VRRP on {}; to allow it, run: {command}",
-        spec.interface
+        "{cause}, or rp_filter does; if the route to the sender uses another interface, set {key}=2; \
+         otherwise, {repair}"
     )
 }
 
