@@ -1,6 +1,7 @@
 //! Directors with several networks.
 
 use lab::fixtures::doctor_cluster::{DoctorCluster, Topology, wait_for_report};
+use lab::{SECONDS, wait};
 
 #[test]
 fn rp_filter_is_named_if_it_drops_advertisements() {
@@ -14,4 +15,21 @@ fn rp_filter_is_named_if_it_drops_advertisements() {
 
     backup.ok(&["sysctl", "-qw", REPAIR]);
     wait_for_report(backup, "the repair", |report| !report.to_string().contains("are blocked"));
+}
+
+#[test]
+fn vip_on_a_device_outside_its_subnet_gets_a_warning() {
+    const WARNING: &str = "10.0.0.100 is in the subnet of ens192, but is added to ens224";
+    let cluster = DoctorCluster::start(Topology::FloatingIp, ":");
+    let backup = cluster.host("d2");
+    backup.nic("ens224", &["10.1.0.2/24"]);
+    cluster.sh("d2", "edit 's/^10.0.0.100/& dev ens224/'");
+
+    let plan = backup.ok("lvs-apply -n");
+    assert!(plan.contains(WARNING), "{plan}");
+    assert!(plan.contains("VIP 10.0.0.100: interface ens192 to ens224"), "{plan}");
+    assert!(!plan.contains("other settings of VIP"), "{plan}");
+
+    backup.ok("vrrpd reload");
+    wait(10 * SECONDS, "the warning in the log", || backup.read("/run/vrrpd.log").contains(WARNING));
 }

@@ -75,8 +75,9 @@ fn global_section(config: &DaemonConfig) -> Section {
 fn instance_section(spec: &Spec, scripts: &BTreeMap<&str, &Script>) -> Section {
     let mut members = BTreeMap::new();
     for vip in &spec.vips {
-        let dev = if vip.dev == spec.interface { String::new() } else { vip.dev.clone() };
-        members.insert(format!("VIP {}", vip.prefix.addr), digest(&Vip { dev, ..vip.clone() }));
+        // The plan compares the interface with that in the daemon's status.
+        members
+            .insert(format!("VIP {}", vip.prefix.addr), digest(&Vip { dev: String::new(), ..vip.clone() }));
     }
     let mut tracked = Vec::new();
     for reference in spec.track.scripts.iter().chain(&spec.sync_group_track.scripts) {

@@ -13,7 +13,7 @@ use lvs_protocol::plan::Settings;
 use super::Daemon;
 use crate::config::{ConfigSource, DaemonConfig, Spec, summarize};
 use crate::daemon::start_error::check_interfaces;
-use crate::host::sync_daemons;
+use crate::host::{sync_daemons, vip_subnets};
 use crate::instance::{Deadlines, Instance, OwnerId};
 use crate::notify::Event;
 use crate::protocol::event::{Input, State};
@@ -60,6 +60,7 @@ impl<S: ConfigSource> Daemon<S> {
         let Reload { source, config, settings, response } = checked
             .map_err(|e| anyhow!("the old configuration stays active, the new one is wrong:\n{e:#}"))?;
         (self.source, self.settings) = (source, settings);
+        vip_subnets::log_warnings(&config, &self.network.host);
         self.record_removed_vips(&config);
         self.apply_config(config);
         let text = format!(

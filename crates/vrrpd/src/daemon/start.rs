@@ -22,7 +22,7 @@ use crate::daemon::sync_group_events::GroupChanges;
 use crate::host::reconciler::Reconciler;
 use crate::host::sockets::network_io::NetworkIo;
 use crate::host::state_file::{SavedState, StateFile};
-use crate::host::sync_daemons;
+use crate::host::{sync_daemons, vip_subnets};
 use crate::instance::{Deadlines, Instance, configured_specs};
 use crate::notify::delivery_queue::NotifyQueue;
 use crate::notify::notifier::Notifier;
@@ -49,6 +49,7 @@ impl<S: ConfigSource> Daemon<S> {
         let mut network =
             NetworkIo::open(config.garp_intervals.clone()).map_err(|e| StartError::io("open sockets", &e))?;
         check_interfaces(&config, &network.host, |_| false)?;
+        vip_subnets::log_warnings(&config, &network.host);
         network.link_delays.set(config.link_delays);
         let mut vrid_locks = VridLocks::default();
         vrid_locks.take(config.instances.iter())?;

@@ -16,4 +16,5 @@ pub mod sockets;
 pub mod state_file;
 pub mod sync_daemons;
 pub mod up_down_delays;
+pub(crate) mod vip_subnets;
 pub mod vmac;

@@ -3,14 +3,14 @@
 use std::io::{self, ErrorKind};
 use std::net::IpAddr;
 
-use lvs_core::addr::Prefix;
-use lvs_core::sys::rtnl::{Address, Rtnl};
+use lvs_core::sys::rtnl::Rtnl;
 use lvs_protocol::options_file::{Daemon, DaemonOptions, Problem};
 
 use super::option_notes::{compare_with_rules, ignored_options};
 use super::single_router::RouterArgs;
 use crate::commands::args::DaemonArgs;
 use crate::host::snapshot::HostSnapshot;
+use crate::host::vip_subnets::{other_interface, subnets};
 
 impl DaemonOptions for DaemonArgs {
     const DAEMON: Daemon = Daemon::Vrrpd;
@@ -72,10 +72,7 @@ pub(super) fn misplaced_vips(router: &RouterArgs) -> Vec<(IpAddr, String)> {
     let Some(interface) = &router.interface else { return Vec::new() };
     let Some(host) = read_host() else { return Vec::new() };
     let Some(own) = host.link(interface) else { return Vec::new() };
-    let mut subnets = Vec::new();
-    for address in host.addresses().filter(|address| address.scope == Address::GLOBAL) {
-        subnets.extend(host.link_at(address.link).map(|link| (link.name.as_str(), address.prefix)));
-    }
+    let subnets = subnets(&host);
     let mut found = Vec::new();
     for vip in router.vip.iter().map(|prefix| prefix.addr) {
         let Some(other) = other_interface(vip, &own.name, &subnets) else { continue };
@@ -86,42 +83,4 @@ pub(super) fn misplaced_vips(router: &RouterArgs) -> Vec<(IpAddr, String)> {
         found.push((vip, warning));
     }
     found
-}
-
-/// Returns an interface whose subnet contains `vip`, unless a subnet of the interface `own` does.
-fn other_interface<'a>(vip: IpAddr, own: &str, subnets: &[(&'a str, Prefix)]) -> Option<&'a str> {
-    let mut other = None;
-    for &(interface, subnet) in subnets {
-        // The VIP itself is on the master's interface, and on the loopback interface of a real server.
-        if subnet.addr == vip || !subnet.contains(vip) {
-            continue;
-        }
-        if interface == own {
-            return None;
-        }
-        other = Some(interface);
-    }
-    other
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_vip_in_the_subnet_of_another_interface_is_misplaced() {
-        let subnets = [
-            ("eth1", "10.0.0.2/16"),
-            ("eth1", "fd00:1::2/64"),
-            ("eth0", "10.0.5.2/24"),
-            ("eth0", "10.0.0.1/32"),
-            ("lo", "192.0.2.1/32"),
-        ]
-        .map(|(interface, subnet)| (interface, subnet.parse().unwrap()));
-        for (vip, expected) in
-            [("10.0.0.1", Some("eth1")), ("fd00:1::1", Some("eth1")), ("10.0.5.1", None), ("192.0.2.1", None)]
-        {
-            assert_eq!(other_interface(vip.parse().unwrap(), "eth0", &subnets), expected, "{vip}");
-        }
-    }
 }

@@ -22,6 +22,7 @@ use crate::config::load_file::{ConfigFile, NothingToDo};
 use crate::config::{DaemonConfig, Spec, StaticConfig};
 use crate::daemon::check_interfaces;
 use crate::host::snapshot::HostSnapshot;
+use crate::host::vip_subnets;
 
 /// A reload would refuse the files.
 #[derive(Debug, thiserror::Error)]
@@ -80,6 +81,9 @@ fn plan() -> Result<Plan<Vip>> {
     check_interfaces(&config, &host, is_known).map_err(|e| Invalid(e.into()))?;
     plan.planned = vips::planned(&config, &routers);
     plan.warnings.extend(warnings.iter().map(Diag::headline));
+    if args.config_path().is_some() {
+        plan.warnings.extend(vip_subnets::warnings(&config.instances, &host));
+    }
     if !has_changed {
         return Ok(plan);
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use lvs_core::addr::Family;
+use lvs_core::addr::{Family, Prefix};
 use lvs_protocol::plan::{AdvertRules, Difference, Section, Setting, Settings};
 use lvs_protocol::vrrpd::Router;
 
@@ -100,6 +100,7 @@ fn of_instance(
         Some(old) => old.compare(new, &subject),
         None => Section { named: settings_in_status(router), ..new.clone() }.compare(new, &subject),
     };
+    differences.extend(changed_devices(router, spec));
     let Some(master) = other_master(router) else { return differences };
     let mut cause = address_mismatch(router, spec, master);
     if let Some(old) = loaded.and_then(|loaded| loaded.advert_rules.get(&router.name)) {
@@ -113,6 +114,35 @@ fn of_instance(
         });
     }
     differences
+}
+
+/// Names the VIPs that get another interface, unless they only follow that of their instance.
+fn changed_devices(router: &Router, spec: &Spec) -> Vec<Difference> {
+    // An instance can have one address on several interfaces.
+    let mut devices: BTreeMap<IpAddr, (Vec<&str>, Vec<&str>)> = BTreeMap::new();
+    for running in &router.addresses {
+        let Ok(Prefix { addr, .. }) = running.address.parse() else { continue };
+        devices.entry(addr).or_default().0.push(&running.interface);
+    }
+    for planned in &spec.vips {
+        devices.entry(planned.prefix.addr).or_default().1.push(&planned.dev);
+    }
+
+    let mut changed = Vec::new();
+    for (vip, (old, new)) in devices {
+        let (old, new) = (old.join(", "), new.join(", "));
+        let is_kept = !old.is_empty() && !new.is_empty();
+        let follows_instance = old == router.interface && new == spec.interface;
+        if is_kept && old != new && !follows_instance {
+            changed.push(Difference::Named {
+                subject: format!("VIP {vip}"),
+                setting: Setting::Interface,
+                old,
+                new,
+            });
+        }
+    }
+    changed
 }
 
 fn settings_in_status(router: &Router) -> BTreeMap<Setting, String> {
