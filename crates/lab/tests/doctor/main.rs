@@ -1,5 +1,6 @@
 //! `lvs-doctor` on real clusters. Faults that need a firewall are in `doctor_firewall.rs`, which runs on another kernel.
 
+mod bonded_site;
 mod faults;
 mod healthy;
 mod loopback_vip;
