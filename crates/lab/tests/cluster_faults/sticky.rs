@@ -129,7 +129,7 @@ fn a_former_master_corrects_its_templates_and_keeps_their_connections() {
     wait(TIMEOUT, "the master to report the stale templates", || !is_in_sync(master));
     wait_for_sync(&pair);
     let table = former.ok("cat /proc/net/ip_vs_conn_sync");
-    let untouched = table.lines().filter(|line| line.contains("ASSURED") && line.contains("LOCAL"));
+    let untouched = table.lines().filter(|line| line.contains(" 0000 ") && line.contains("LOCAL"));
     assert_eq!(untouched.count(), 2, "the right templates are still the originals:\n{table}");
 
     master.power_off();
