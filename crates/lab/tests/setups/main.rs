@@ -12,6 +12,7 @@ mod event;
 mod expected;
 mod machine;
 mod programs;
+mod sessions;
 mod setup;
 mod site;
 
