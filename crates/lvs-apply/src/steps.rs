@@ -16,7 +16,7 @@ use crate::files::Files;
 use crate::mode::Mode;
 use crate::report::{Report, Status};
 use crate::verdicts::coverage::Coverage;
-use crate::verdicts::{Verdict, diagnosis, health, scripts, service_vips};
+use crate::verdicts::{Verdict, diagnosis, health, membership, scripts, service_vips};
 use crate::{compare, probes};
 
 /// The `keepalived` command needs a moment to start a daemon that the change has added.
@@ -61,6 +61,7 @@ pub(crate) fn test(mode: Mode, report: &mut Report) -> Result<Tested, CommandErr
     );
     verdicts.extend(service_vips::evaluate(&director));
     verdicts.extend(health::evaluate(&director, &coverage.services));
+    verdicts.extend(membership::evaluate(&director));
     verdicts.extend(of_paths);
     verdicts.extend(scripts::evaluate(&director));
     verdicts.extend(coverage.verdicts);

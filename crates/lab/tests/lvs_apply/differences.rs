@@ -1,12 +1,14 @@
 //! Every difference is shown, and only what was tested is applied.
 
+use std::net::TcpStream;
+
 use lab::fixtures::example_cluster::FILE;
 use lab::fixtures::readme_setup::RULES_FILE;
 use lab::fixtures::units::OPTIONS_FILE;
 use lab::{SECONDS, wait};
 
 use crate::cluster::Cluster;
-use crate::files::{Setup, edit};
+use crate::files::{Setup, VIP, edit};
 use crate::run::{apply_twice, lvs_apply};
 
 #[test]
@@ -83,4 +85,36 @@ fn edit_during_the_tests_is_not_applied() {
         });
         cluster.leaves_alone("--force", "failed").lists("errors", &["changed during the tests"]);
     });
+}
+
+#[test]
+fn open_connections_and_an_old_drain_are_named_with_their_commands() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    let service = cluster.files.setup.endpoint(VIP);
+    let connect = || cluster.client.on_net(|| TcpStream::connect(service)).expect("a connection");
+    let one_per_server = [connect(), connect()];
+
+    cluster.files.with_servers(&[2]).write(host);
+    let run = lvs_apply(host, "--strict -n", "passed");
+    run.has_test("note", "removal", "deleting 10.0.0.1:80 breaks 1 open connection");
+    drop(one_per_server);
+    // The evacuation waits until the entry of the closed connection has expired.
+    let drain = host.run_for(run.advised_command(), 300 * SECONDS);
+    assert_eq!(drain.status, 0, "{drain}");
+    lvs_apply(host, "", "applied");
+
+    cluster.files.write(host);
+    let run = lvs_apply(host, "", "applied");
+    run.has_test("note", "server-state", "10.0.0.1:80 is still drained");
+    host.ok(&["sh", "-c", run.advised_command()]);
+    cluster.wait_for_servers("the end of the drain", |server| !server.drained);
+}
+
+#[test]
+fn removed_connection_sync_is_named() {
+    let cluster = Cluster::running(Setup::Recommended);
+    edit(&cluster.master.host, OPTIONS_FILE, " --sync-connections", "");
+    let run = cluster.leaves_alone("--strict -n", "passed");
+    run.lists("changes", &["removed", "connection sync"]).has_test("note", "removal", "connection sync");
 }

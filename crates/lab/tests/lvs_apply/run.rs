@@ -43,6 +43,13 @@ impl Run {
         changes.iter().filter_map(|change| change["text"].as_str()).collect()
     }
 
+    /// Returns the command in the first help of a test.
+    pub(crate) fn advised_command(&self) -> &str {
+        let tests = self.json["tests"].as_array().expect("the tests");
+        let help = tests.iter().find_map(|test| test["help"].as_str()).expect("a help");
+        help.split_once(": ").expect("a command").1
+    }
+
     /// Asserts that an entry of one of the report's lists contains all `parts`.
     #[track_caller]
     pub(crate) fn lists(&self, list: &str, parts: &[&str]) -> &Self {

@@ -42,12 +42,16 @@ fn removal_and_unreachable_server_need_confirmation() {
 
 #[test]
 fn hashing_scheduler_needs_its_fallback_for_weight_0() {
-    let cluster = Cluster::running(Setup::Recommended);
+    let mut cluster = Cluster::running(Setup::Recommended);
+    cluster.add_server(3, &[VIP]);
     let host = &cluster.master.host;
     edit(host, RULES_FILE, "-s rr", "-s sh");
     lvs_apply(host, "", "applied");
+
+    append(host, RULES_FILE, "-a -t 10.0.0.111:80 -r 10.0.0.3:80 -g -w 0\n");
+    cluster.leaves_alone("--strict --yes", "refused").has_test("failed", "checks", "hash to 10.0.0.3:80");
     edit(host, RULES_FILE, "-w 1", "-w 0");
-    cluster.leaves_alone("--strict --yes", "refused").has_test("failed", "checks", "sh-fallback");
+    cluster.leaves_alone("--strict --yes", "refused").has_test("failed", "checks", "hash to 10.0.0.1:80");
     edit(host, RULES_FILE, "-s sh", "-s sh -b sh-fallback");
     cluster.leaves_alone("--strict -n", "passed");
 }

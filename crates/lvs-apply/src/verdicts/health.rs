@@ -17,7 +17,6 @@ pub(crate) fn evaluate(director: &Director, changed: &BTreeSet<String>) -> Vec<V
         if changed.contains(&new.name) {
             verdicts.push(evaluate_service(old, new, &overloaded));
             verdicts.extend(state_changes(old, new, &troubled));
-            verdicts.extend(old.and_then(|old| refused_share(old, new)));
         }
     }
     verdicts
@@ -73,27 +72,6 @@ fn evaluate_outage(old: &Service, new: &Service, problem: &str) -> Verdict {
     let kept = enumerate(kept.iter().map(|server| server.address));
     let message = format!("{problem}, and the clients would lose {kept}, which is kept for them");
     Code::Checks.failed(message, "first make another server pass; 'tcpcheck status' shows why each fails")
-}
-
-/// Finds the servers to which a hashing scheduler would still map clients at weight 0. lvs-doctor sees that only on the master.
-fn refused_share(old: &Service, new: &Service) -> Option<Verdict> {
-    let running = by_address(&old.servers);
-    let mut idle = Vec::new();
-    for server in new.servers.iter().filter(|server| server.weight == 0) {
-        if running.get(&server.address).is_some_and(|before| serves(before)) {
-            idle.push(server.address);
-        }
-    }
-    if idle.is_empty() || !new.lacks_fallback {
-        return None;
-    }
-    let message =
-        format!("{} would refuse the clients that hash to {} at weight 0", new.name, enumerate(idle));
-    Some(
-        Code::Checks
-            .at(Level::StrictFailure, message)
-            .with_help("give the service the flag sh-fallback or mh-fallback"),
-    )
 }
 
 /// Names each server that would go up or down, and each whose state cannot be predicted.

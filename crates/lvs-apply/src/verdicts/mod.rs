@@ -7,6 +7,7 @@ pub(crate) mod coverage;
 pub(crate) mod diagnosis;
 pub(crate) mod health;
 pub(crate) mod marks;
+pub(crate) mod membership;
 pub(crate) mod paths;
 pub(crate) mod scripts;
 pub(crate) mod service_vips;
@@ -68,7 +69,7 @@ enum Code {
     Mark,
     /// Could vrrpd run a new script?
     Script,
-    /// Is the removal of a service or VIP meant?
+    /// Is the removal meant, and what does it break?
     Removal,
     /// Would the directors still agree on who holds a VIP?
     Election,
