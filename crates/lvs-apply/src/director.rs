@@ -46,18 +46,6 @@ impl Director {
     pub(crate) fn running_servers(&self) -> impl Iterator<Item = &Server> {
         self.services.running.iter().flat_map(|service| &service.servers)
     }
-
-    /// Returns the servers that get clients today, although their checks have timed out lately.
-    pub(crate) fn overloaded_servers(&self) -> BTreeSet<IpAddr> {
-        let is_overloaded = |server: &&Server| server.has_timeouts && (serves(server) || server.is_kept);
-        self.running_servers().filter(is_overloaded).map(|server| server.address.ip()).collect()
-    }
-
-    /// Returns the servers that are down or overloaded today, in any service.
-    pub(crate) fn troubled_servers(&self) -> BTreeSet<IpAddr> {
-        let is_troubled = |server: &&Server| server.has_timeouts || server.health.error().is_some();
-        self.running_servers().filter(is_troubled).map(|server| server.address.ip()).collect()
-    }
 }
 
 pub(crate) fn addresses(vips: &[Vip]) -> BTreeSet<IpAddr> {

@@ -8,7 +8,6 @@ mod cli;
 mod commands;
 mod compare;
 mod director;
-mod doctor;
 mod files;
 #[cfg(test)]
 mod fixtures;

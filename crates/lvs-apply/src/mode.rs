@@ -2,7 +2,7 @@
 
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub(crate) struct Mode {
-    /// Also refuse what is only likely to fail, and run lvs-doctor after the change
+    /// Recommended: also refuse what is only likely to fail, and run lvs-doctor afterwards
     #[arg(long)]
     pub strict: bool,
     /// Confirm a change that is right only if it was meant, such as a removal
@@ -11,7 +11,7 @@ pub(crate) struct Mode {
     /// Stop after the tests, and exit with 0 if they pass
     #[arg(long, short = 'n')]
     pub dry_run: bool,
-    /// Apply the changes although a test has failed
+    /// Apply the changes although a test has failed; without changes, accept an old problem
     #[arg(long, conflicts_with = "dry_run")]
     pub force: bool,
 }

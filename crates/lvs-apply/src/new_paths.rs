@@ -23,6 +23,13 @@ pub(crate) struct ConfiguredPath<'a> {
     pub has_clients: bool,
 }
 
+impl ConfiguredPath<'_> {
+    /// Returns the server's address with the port that the configuration gives it, which may be 0.
+    pub(crate) fn configured_address(&self) -> SocketAddr {
+        self.server.map_or(self.path.server, |server| server.address)
+    }
+}
+
 /// The paths on which clients are served today.
 #[derive(Default)]
 pub(crate) struct Today {

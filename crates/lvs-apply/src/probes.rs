@@ -10,7 +10,7 @@ use crate::commands::{self, CommandError};
 use crate::director::Director;
 use crate::new_paths::{self, Marks};
 use crate::verdicts::coverage::Coverage;
-use crate::verdicts::paths::{self, Observations};
+use crate::verdicts::paths::{self, Observations, ProbedServers};
 use crate::verdicts::{Verdict, marks, vip_unused};
 
 /// No probe of a VIP starts later than this after the first. One takes up to 4 s, so the tests end within 10 s.
@@ -25,9 +25,9 @@ pub(crate) fn test_new_vips(director: &Director, coverage: &Coverage) -> Vec<Ver
 }
 
 /// Probes the new paths, and then the controls of those that have failed. Each round takes up to 4 s.
-pub(crate) fn test_paths(director: &Director, coverage: &Coverage) -> Vec<Verdict> {
+pub(crate) fn test_paths(director: &Director, coverage: &Coverage) -> (Vec<Verdict>, ProbedServers) {
     if !coverage.probes_paths {
-        return Vec::new();
+        return Default::default();
     }
     // The verdicts say "not tested" for a mark or a control that has no result.
     let rules = read_marks(director).unwrap_or_default();
@@ -39,8 +39,9 @@ pub(crate) fn test_paths(director: &Director, coverage: &Coverage) -> Vec<Verdic
     let controls = Vec::from_iter(paths::controls(&observed, &today));
     observed.extend(probe(director, controls).unwrap_or_default());
     let mut verdicts = marks::evaluate(director, &coverage.services, &rules);
-    verdicts.extend(paths::evaluate(director, &new, &today, &observed));
-    verdicts
+    let (of_paths, probed) = paths::evaluate(director, &new, &today, &observed);
+    verdicts.extend(of_paths);
+    (verdicts, probed)
 }
 
 fn read_marks(director: &Director) -> Result<Marks, CommandError> {

@@ -127,7 +127,8 @@ impl Report {
                 "The change IS APPLIED on this director. Do not go on to the other one: first repair this, or undo the edit and apply that.\n"
             }
             Status::Unhealthy => {
-                "Nothing has changed, but this director has a problem. Do not go on to the other one until it is repaired.\n"
+                "Nothing has changed, but this director has a problem. Do not go on to the other one until it is repaired.\n\
+                 If the problem is older than your edit, --force accepts it.\n"
             }
             Status::Refused if self.lacks_only_confirmation() => {
                 "Nothing was applied. If this is what you meant, add --yes. Otherwise correct the files before the next start.\n"

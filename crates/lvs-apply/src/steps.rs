@@ -7,15 +7,16 @@ use std::time::Duration;
 use lvs_core::runtime::cli::{Wait, WaitError};
 use lvs_core::runtime::config::addresses;
 use lvs_core::sys::clock;
+use lvs_protocol::doctor::Report as Diagnosis;
 use lvs_protocol::options_file::vrrpd_socket_name;
 
 use crate::commands::{self, CommandError};
 use crate::director::Director;
-use crate::doctor::Diagnosis;
 use crate::files::Files;
 use crate::mode::Mode;
 use crate::report::{Report, Status};
 use crate::verdicts::coverage::Coverage;
+use crate::verdicts::paths::ProbedServers;
 use crate::verdicts::{Verdict, diagnosis, health, membership, scripts, service_vips};
 use crate::{compare, probes};
 
@@ -31,6 +32,7 @@ const MAX_TIME_BEFORE_SECOND_DIAGNOSIS: Duration = Duration::from_secs(10);
 pub(crate) struct Tested {
     director: Director,
     files: Files,
+    probed: ProbedServers,
 }
 
 /// Validates the files, and records the changes and the results of their tests in `report`.
@@ -44,7 +46,7 @@ pub(crate) fn test(mode: Mode, report: &mut Report) -> Result<Tested, CommandErr
         if !services.is_running && !vips.is_running {
             return Err(CommandError::NoDirector);
         }
-        return Ok(Tested { director, files });
+        return Ok(Tested { director, files, probed: ProbedServers::default() });
     }
     report.obstacles = services.obstacle.iter().chain(&vips.obstacle).cloned().collect();
     report.warnings = merge(&services.warnings, &vips.warnings);
@@ -55,25 +57,25 @@ pub(crate) fn test(mode: Mode, report: &mut Report) -> Result<Tested, CommandErr
     }
 
     let coverage = Coverage::of(&report.changes);
-    let (mut verdicts, of_paths) = concurrently(
+    let (mut verdicts, (of_paths, probed)) = concurrently(
         || probes::test_new_vips(&director, &coverage),
         || probes::test_paths(&director, &coverage),
     );
     verdicts.extend(service_vips::evaluate(&director));
-    verdicts.extend(health::evaluate(&director, &coverage.services));
+    verdicts.extend(health::evaluate(&director, &coverage.services, &probed));
     verdicts.extend(membership::evaluate(&director));
     verdicts.extend(of_paths);
     verdicts.extend(scripts::evaluate(&director));
     verdicts.extend(coverage.verdicts);
     report.tests = verdicts.into_iter().map(|verdict| verdict.under(mode)).collect();
-    Ok(Tested { director, files })
+    Ok(Tested { director, files, probed })
 }
 
 /// Does what the results of the tests and `mode` allow.
 pub(crate) fn finish(tested: &Tested, mode: Mode, report: &mut Report) -> Result<Status, CommandError> {
     match report.status_without_reload(mode) {
         Some(Status::Unchanged) if mode.strict && !mode.dry_run => {
-            report.diagnosis = diagnosis::evaluate_unchanged(&tested.director, &diagnose()?);
+            report.diagnosis = diagnosis::evaluate_unchanged(&tested.director, &diagnose()?, mode);
             Ok(Status::Unchanged)
         }
         Some(Status::Passed) if tested.files.have_changed() => Err(CommandError::Edited),
@@ -91,7 +93,7 @@ fn apply_and_diagnose(tested: &Tested, report: &mut Report) -> Result<(), Comman
     let needed = tested.director.vips.settling_time;
     let pause = needed.min(available).max(MIN_SETTLING_TIME);
     report.diagnosis = match sleep(pause).and_then(|()| diagnose()) {
-        Ok(after) => diagnosis::evaluate(&tested.director, &before, &after),
+        Ok(after) => diagnosis::evaluate(&tested.director, &tested.probed, &before, &after),
         Err(why) => vec![diagnosis::missing(&why)],
     };
     if pause < needed && !report.diagnosis.iter().any(Verdict::has_failed) {
@@ -116,7 +118,7 @@ fn sleep(duration: Duration) -> Result<(), CommandError> {
 }
 
 /// Reloads the daemons, and confirms that they run what was tested.
-fn apply(Tested { director: tested, files }: &Tested, report: &mut Report) -> Result<(), CommandError> {
+fn apply(Tested { director: tested, files, .. }: &Tested, report: &mut Report) -> Result<(), CommandError> {
     if files.have_changed() {
         return Err(CommandError::Edited);
     }

@@ -53,7 +53,11 @@ fn kept_server_is_removed(cluster: &Cluster) {
     });
     let (kept, other) = if kept == Some(0) { (1, 2) } else { (2, 1) };
     cluster.without_failed_request(|| {
-        cluster.refuses(&cluster.files.with_servers(&[other]), "checks", "which is kept");
+        cluster.refuses(
+            &cluster.files.with_servers(&[other]),
+            "checks",
+            "if the kept one is dead, use --force",
+        );
         cluster.files.with_servers(&[kept]).write(&cluster.master.host);
         lvs_apply(&cluster.master.host, "", "applied").has_test("note", "checks", "as before");
     });

@@ -5,12 +5,13 @@ use std::process::Command;
 
 use lab::fixtures::example_cluster::FILE;
 use lab::fixtures::readme_setup::RULES_FILE;
+use lab::fixtures::units::OPTIONS_FILE;
 use lab::{Host, SECONDS, wait};
 
 use crate::cluster::{Cluster, Director};
 use crate::files::{Files, NEW_VIP, Setup, VIP, append, edit};
 use crate::run::{STRICT_VARIABLE, lvs_apply};
-use crate::web_server::WebServer;
+use crate::web_server::{Condition, WebServer};
 
 #[track_caller]
 fn needs_confirmation(host: &Host, code: &str, text: &str) {
@@ -38,6 +39,44 @@ fn removal_and_unreachable_server_need_confirmation() {
     cluster.files.with_servers(&[1, 2, 9]).write(host);
     needs_confirmation(host, "vip-on-servers", "10.0.0.9");
     cluster.wait_for_service(NEW_VIP);
+}
+
+#[test]
+fn check_that_times_out_needs_confirmation_until_the_servers_are_down() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    for server in &cluster.servers {
+        server.set(Condition::Overloaded);
+    }
+    cluster.wait_for_servers("timeouts", |server| server.checks.iter().any(|check| check.failed > 0));
+
+    cluster.files.with_health_page("/ready").write(host);
+    needs_confirmation(host, "server-state", "10.0.0.1:80 and 10.0.0.2:80 would go down");
+    lvs_apply(host, "--strict --yes", "applied").lists("diagnosis", &["as confirmed", "quorum-lost"]);
+
+    cluster.prepare_servers(NEW_VIP);
+    cluster.files.with_health_page("/ready").with_new_site().write(host);
+    lvs_apply(host, "--strict", "applied");
+}
+
+#[test]
+fn new_service_may_be_confirmed_only_if_its_application_does_not_run() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    cluster.prepare_servers(NEW_VIP);
+    cluster.files.with_new_site().write(host);
+    edit(host, OPTIONS_FILE, "112:80/healthz", "112:80/helthz");
+    cluster.leaves_alone("--strict --yes", "refused").has_test("failed", "checks", "--force");
+
+    cluster.files.write(host);
+    append(host, RULES_FILE, "-A -t 10.0.0.111:81 -s rr\n");
+    append(host, RULES_FILE, "-a -t 10.0.0.111:81 -r 10.0.0.1 -g\n");
+    for options in ["", "--strict"] {
+        cluster.leaves_alone(options, "refused").has_test("failed", "checks", "--strict --yes");
+    }
+    cluster.without_failed_request(|| {
+        lvs_apply(host, "--strict --yes", "applied").lists("diagnosis", &["as confirmed", "10.0.0.1:81"]);
+    });
 }
 
 #[test]
@@ -104,7 +143,16 @@ fn failing_script_stops_on_the_backup_until_it_is_corrected() {
         assert!(output.status == 1 && output.stdout.contains(text), "{text}: {output}");
     }
     lvs_apply(host, "--strict --yes", "unhealthy").lists("diagnosis", &["vrrp-fault"]);
+    lvs_apply(host, "--strict --force", "unchanged").lists("diagnosis", &["vrrp-fault"]);
     lvs_apply(host, "", "unchanged");
+
+    // The fault is old now, as on the standby of a database, until the script changes.
+    edit(host, FILE, "10.0.0.114", "10.0.0.114\n10.0.0.115");
+    edit(host, FILE, "nopreempt", "nopreempt\ngarp_master_refresh 60");
+    lvs_apply(host, "--strict", "applied").lists("diagnosis", &["also before", "vrrp-fault"]);
+    edit(host, FILE, "/bin/false", "/bin/false\nrise 2");
+    let output = host.run("lvs-apply --strict");
+    assert!(output.stdout.contains("FAILED  [vrrp-fault]"), "{output}");
 
     edit(host, FILE, "/bin/false", "/bin/true\nfall 30");
     lvs_apply(host, "--strict", "applied").lists("diagnosis", &["not tested", "30 s"]);

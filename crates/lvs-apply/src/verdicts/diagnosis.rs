@@ -3,6 +3,8 @@
 //! A plain comparison of two diagnoses would stop correct changes, because the directors differ until both have the change. It
 //! would also pass wrong ones, because the first diagnosis already reads the edited files.
 
+mod scope;
+mod server_failures;
 #[cfg(test)]
 mod tests;
 
@@ -10,68 +12,133 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use lvs_protocol::plan::Difference;
+use lvs_protocol::doctor::Code::{self as ProblemCode, *};
+use lvs_protocol::doctor::{Problem, Report as Diagnosis, Severity, Subject};
+use lvs_protocol::vrrpd::State;
 
+use super::paths::ProbedServers;
 use super::{Code, Verdict};
 use crate::commands::CommandError;
-use crate::director::{Director, by_address};
-use crate::doctor::{Diagnosis, Problem, Severity};
+use crate::director::Director;
+use crate::mode::Mode;
+use scope::Scope;
+use server_failures::ServerFailures;
 
 /// These follow from any change that only one director has.
-const HALFWAY: [&str; 2] = ["sync-unconfirmed", "directors-differ"];
-/// A backup reports these until the master has the same VIPs.
-const HALFWAY_ON_BACKUP: [&str; 4] = ["vrid-conflict", "no-holder", "vip-not-moved", "vip-unreachable"];
-const TWO_MASTERS: [&str; 5] =
-    ["two-holders", "split-brain", "vrid-conflict", "advert-rejected", "password-mismatch"];
-const SERVER_FAILURES: [&str; 4] = ["server-down", "server-suspected", "no-server", "no-service"];
-const RESULTS_OF_SERVER_FAILURES: [&str; 4] =
-    ["quorum-lost", "no-usable-server", "server-kept", "overloaded"];
+const HALFWAY: &[ProblemCode] = &[SyncUnconfirmed, DirectorsDiffer];
+/// A standby reports these until the master has the same VIPs.
+const HALFWAY_ON_STANDBY: &[ProblemCode] = &[VridConflict, NoHolder, VipNotMoved, VipUnreachable];
+const TWO_MASTERS: &[ProblemCode] = &[TwoHolders, SplitBrain, VridConflict, AdvertRejected, PasswordMismatch];
+/// The symptoms of a failed server, or of a service whose servers have failed.
+const OUTAGES: &[ProblemCode] =
+    &[ServerDown, ServerSuspected, ServerKept, NoServer, NoService, QuorumLost, NoUsableServer, Overloaded];
 /// A firewall that admits only clients causes these, and so can a full backlog.
-const SILENT_PATHS: [&str; 4] = ["vip-missing", "vip-filtered", "tunnel-broken", "nat-gateway"];
-const VRRP_FAULT: &str = "vrrp-fault";
-const TRACKER_FAILED: &str = "tracker-failed";
+const SILENT_PATHS: &[ProblemCode] = &[VipMissing, VipFiltered, TunnelBroken, NatGateway];
+const FAILED_TRACKERS: &[ProblemCode] = &[VrrpFault, TrackerFailed, Replica];
 
-/// Evaluates a director that already runs its files, and perhaps a wrong change from an earlier run.
-pub(crate) fn evaluate_unchanged(director: &Director, now: &Diagnosis) -> Vec<Verdict> {
-    let mut verdicts = Vec::new();
-    for problem in now.problems.iter().filter(|problem| !is_halfway(director, now, problem)) {
-        let is_fatal = problem.severity == Severity::Critical || problem.code == VRRP_FAULT;
-        verdicts.push(if is_fatal { failure(problem) } else { note("warning", problem) });
-    }
-    conclude(verdicts, now, "lvs-doctor finds no critical problem")
+/// Why a problem exists after a change. If several causes apply, the greatest counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Cause {
+    /// The same subject had it just before.
+    Old,
+    /// A server that the change has not touched has failed by itself.
+    Unrelated,
+    /// The probe also fails on a path that works.
+    Unproven,
+    /// The service was overloaded just before.
+    Peak,
+    /// The tests have predicted it, and the admin has passed `--yes` or `--force`.
+    Confirmed,
+    /// Nothing but the change explains it.
+    Change,
 }
 
-/// Evaluates the diagnosis after a change. `director` is from before it.
-pub(crate) fn evaluate(director: &Director, before: &Diagnosis, after: &Diagnosis) -> Vec<Verdict> {
-    let scope = Scope::of(director);
-    let old = before.problems.iter().filter(|problem| !scope.may_have_caused(problem));
-    let old: BTreeSet<_> = old.map(Problem::key).collect();
-    let old_codes: BTreeSet<_> = old.iter().map(|(code, _)| *code).collect();
-    let has_unrelated_failure = scope.is_peak
-        || after
-            .problems
-            .iter()
-            .any(|problem| !old.contains(&problem.key()) && scope.is_unrelated_failure(problem));
-
-    let mut verdicts = Vec::new();
-    for problem in after.problems.iter().filter(|problem| !is_halfway(director, after, problem)) {
-        let is_old_firewall = problem.is_among(&SILENT_PATHS) && old_codes.contains(problem.code.as_str());
-        // A change such as `--fail-open` gives the same outage another symptom.
-        let is_old_outage = problem.is_among(&RESULTS_OF_SERVER_FAILURES)
-            && RESULTS_OF_SERVER_FAILURES.iter().any(|code| old.contains(&(*code, problem.subject.as_str())));
-        verdicts.push(if old.contains(&problem.key()) || is_old_firewall || is_old_outage {
-            note("also before the reload", problem)
-        } else if problem.is_among(&TWO_MASTERS) && scope.may_have_two_masters.contains(&problem.subject) {
-            note("as confirmed", problem).with_help("apply the change on the other director at once")
-        } else if scope.is_unrelated_failure(problem)
-            || has_unrelated_failure && scope.follows_servers(problem)
-        {
-            note("not due to the change", problem)
-        } else {
-            failure(problem)
-        });
+impl Cause {
+    fn verdict(self, problem: &Problem) -> Verdict {
+        let label = match self {
+            Self::Old => "also before the reload",
+            Self::Unrelated => "not due to the change",
+            Self::Unproven => "unproven, because the probe fails on older paths too",
+            Self::Peak => "during a peak",
+            Self::Confirmed => "as confirmed",
+            Self::Change => return failure(problem),
+        };
+        note(label, problem)
     }
-    conclude(verdicts, after, "lvs-doctor finds no problem that is due to the change")
+}
+
+/// Evaluates a director that already runs its files, and perhaps a wrong change from an earlier run.
+pub(crate) fn evaluate_unchanged(director: &Director, now: &Diagnosis, mode: Mode) -> Vec<Verdict> {
+    let mut verdicts = Vec::new();
+    let mut success = Some("lvs-doctor finds no critical problem");
+    for problem in now.problems.iter().filter(|problem| !is_halfway(director, now, problem)) {
+        if problem.severity != Severity::Critical && problem.code != VrrpFault {
+            verdicts.push(note("warning", problem));
+        } else if mode.force {
+            verdicts.push(note("accepted by --force", problem).with_help(&problem.fix));
+            success = None;
+        } else {
+            verdicts.push(failure(problem));
+        }
+    }
+    conclude(verdicts, now, success)
+}
+
+/// Evaluates the diagnosis after a change. `director` and `probed` are from before it.
+pub(crate) fn evaluate(
+    director: &Director,
+    probed: &ProbedServers,
+    before: &Diagnosis,
+    after: &Diagnosis,
+) -> Vec<Verdict> {
+    let scope = Scope::of(director);
+    let replicas = before.notes.iter().filter(|note| note.code == Replica);
+    let earlier = before.problems.iter().chain(replicas).filter(|problem| !scope.may_have_caused(problem));
+    let earlier: BTreeSet<_> = earlier.map(|problem| (&problem.code, &problem.subject)).collect();
+
+    let problems = after.problems.iter().filter(|problem| !is_halfway(director, after, problem));
+    let (old, new): (Vec<_>, Vec<_>) = problems.partition(|problem| is_among(&earlier, problem));
+    let failures = ServerFailures::new(director, probed, &new);
+
+    let mut verdicts: Vec<_> = old.iter().map(|problem| Cause::Old.verdict(problem)).collect();
+    for problem in new {
+        if TWO_MASTERS.contains(&problem.code) && scope.may_have_two_masters(problem) {
+            verdicts.push(
+                Cause::Confirmed.verdict(problem).with_help("apply the change on the other director at once"),
+            );
+            continue;
+        }
+
+        let cause = if OUTAGES.contains(&problem.code) {
+            failures.explain_outage(problem)
+        } else if SILENT_PATHS.contains(&problem.code) {
+            let were_others_silent = earlier.iter().any(|(code, _)| **code == problem.code);
+            failures.explain_silence(problem, were_others_silent)
+        } else if problem.code == TrackerFailed && !scope.may_have_caused(problem) {
+            failures.explain_tracker()
+        } else {
+            Cause::Change
+        };
+        verdicts.push(cause.verdict(problem));
+    }
+
+    let success = if verdicts.is_empty() {
+        "lvs-doctor finds no problem that is due to the change"
+    } else {
+        "lvs-doctor finds no other problem"
+    };
+    conclude(verdicts, after, Some(success))
+}
+
+/// Returns true if the subject of `problem` had the same trouble `earlier`, perhaps with another symptom.
+fn is_among(earlier: &BTreeSet<(&ProblemCode, &Subject)>, problem: &Problem) -> bool {
+    let had = |code: &ProblemCode| earlier.contains(&(code, &problem.subject));
+    // A change such as `--fail-open` gives the same outage another symptom.
+    if OUTAGES.contains(&problem.code) {
+        return OUTAGES.iter().any(had);
+    }
+    // lvs-doctor does not recognize a replica while its first VIP has no holder.
+    had(&problem.code) || FAILED_TRACKERS.contains(&problem.code) && had(&Replica)
 }
 
 /// Reports that there is no second diagnosis.
@@ -92,100 +159,32 @@ pub(crate) fn too_early(waited: Duration, needed: Duration) -> Verdict {
 }
 
 fn is_halfway(director: &Director, diagnosis: &Diagnosis, problem: &Problem) -> bool {
-    if !problem.is_among(&HALFWAY_ON_BACKUP) {
-        return problem.is_among(&HALFWAY);
+    if !HALFWAY_ON_STANDBY.contains(&problem.code) {
+        return HALFWAY.contains(&problem.code);
     }
-    let Some(address) = problem.address() else { return diagnosis.is_backup(&problem.subject) };
+
+    let Some(address) = address_in(&problem.subject) else {
+        return is_standby(diagnosis, &problem.subject.to_string());
+    };
     let vips = &director.vips.planned;
     match vips.iter().find(|vip| vip.address == address) {
-        Some(vip) => diagnosis.is_backup(&vip.instance),
-        None => !vips.is_empty() && vips.iter().all(|vip| diagnosis.is_backup(&vip.instance)),
+        Some(vip) => is_standby(diagnosis, &vip.instance),
+        None => !vips.is_empty() && vips.iter().all(|vip| is_standby(diagnosis, &vip.instance)),
     }
 }
 
-/// What a change has touched.
-#[derive(Default)]
-struct Scope {
-    /// The new VIPs and servers.
-    new_addresses: BTreeSet<IpAddr>,
-    new_services: BTreeSet<String>,
-    /// The codes of the new warnings about the files.
-    new_warnings: BTreeSet<String>,
-    /// The servers that have new checks or a new path, and whose failure the tests did not foresee.
-    changed_servers: BTreeSet<IpAddr>,
-    /// The VIPs and instances for which the admin has confirmed two masters.
-    may_have_two_masters: BTreeSet<String>,
-    has_vrrp_settings: bool,
-    is_peak: bool,
+/// Returns true if an instance leaves its VIPs to another director. A fault is a separate problem.
+fn is_standby(diagnosis: &Diagnosis, instance: &str) -> bool {
+    let state = diagnosis.director.as_ref().and_then(|director| director.states.get(instance));
+    matches!(state, Some(State::Backup | State::Released | State::Fault))
 }
 
-impl Scope {
-    fn of(director: &Director) -> Self {
-        let Director { services, vips, .. } = director;
-        let mut scope = Self {
-            new_addresses: director.new_vips().iter().map(|vip| vip.address).collect(),
-            new_warnings: &services.new_warnings | &vips.new_warnings,
-            has_vrrp_settings: !vips.differences.is_empty(),
-            is_peak: !director.overloaded_servers().is_empty(),
-            ..Self::default()
-        };
-        scope.add_services(director);
-        for difference in &vips.differences {
-            if let Difference::MovedVip { vip, from, to } = difference {
-                scope.may_have_two_masters.extend([vip.to_string(), from.clone(), to.clone()]);
-            }
-            if let Difference::LosesMaster { instance, .. } = difference {
-                for vip in vips.planned.iter().filter(|vip| vip.instance == *instance) {
-                    scope.may_have_two_masters.extend([vip.address.to_string(), instance.clone()]);
-                }
-            }
-        }
-        scope
-    }
-
-    fn add_services(&mut self, director: &Director) {
-        let known: BTreeSet<_> = director.running_servers().map(|server| server.address.ip()).collect();
-        let troubled = director.troubled_servers();
-        for (old, new) in director.service_pairs() {
-            if old.is_none() {
-                self.new_services.insert(new.name.clone());
-            }
-            let running = by_address(old.map_or(&[], |old| &old.servers));
-            for server in &new.servers {
-                let (address, before) = (server.address.ip(), running.get(&server.address));
-                if !known.contains(&address) {
-                    self.new_addresses.insert(address);
-                }
-                let is_same =
-                    before.is_some_and(|old| old.has_same_checks(server) && old.method == server.method);
-                if !is_same && server.health.error().is_none() && !troubled.contains(&address) {
-                    self.changed_servers.insert(address);
-                }
-            }
-        }
-    }
-
-    /// Returns true if a problem of the first diagnosis excuses nothing, because it concerns what has been edited.
-    fn may_have_caused(&self, problem: &Problem) -> bool {
-        self.new_warnings.contains(&problem.code)
-            || self.new_services.contains(&problem.subject)
-            || problem.address().is_some_and(|address| self.new_addresses.contains(&address))
-            || self.has_vrrp_settings && problem.is_among(&[VRRP_FAULT, TRACKER_FAILED])
-    }
-
-    /// Returns true if a server has failed by itself, or as the tests had foreseen.
-    fn is_unrelated_failure(&self, problem: &Problem) -> bool {
-        if self.is_peak {
-            return problem.is_among(&SERVER_FAILURES) || problem.is_among(&SILENT_PATHS);
-        }
-        problem.is_among(&SERVER_FAILURES)
-            && problem.address().is_none_or(|server| !self.changed_servers.contains(&server))
-    }
-
-    /// Returns true if failing servers would explain a problem. With `--follow-checks`, they are a tracker.
-    fn follows_servers(&self, problem: &Problem) -> bool {
-        problem.is_among(&RESULTS_OF_SERVER_FAILURES)
-            || problem.code == TRACKER_FAILED && !self.has_vrrp_settings
+/// Returns the address in a subject, which a port or a MAC address may follow.
+fn address_in(subject: &Subject) -> Option<IpAddr> {
+    match subject {
+        Subject::Address(address) => Some(*address),
+        Subject::Endpoint(endpoint) => Some(endpoint.ip()),
+        Subject::Name(name) => address_in(&Subject::of(name.split_once(' ')?.0)),
     }
 }
 
@@ -198,12 +197,12 @@ fn note(label: &str, problem: &Problem) -> Verdict {
 }
 
 /// Adds what lvs-doctor could not check. Only a complete diagnosis without a failure is a `success`.
-fn conclude(mut verdicts: Vec<Verdict>, diagnosis: &Diagnosis, success: &str) -> Vec<Verdict> {
+fn conclude(mut verdicts: Vec<Verdict>, diagnosis: &Diagnosis, success: Option<&str>) -> Vec<Verdict> {
     for Problem { subject, cause, .. } in &diagnosis.unknown {
         verdicts.push(Code::Diagnosis.note(format!("not tested: {subject}: {cause}")));
     }
     if diagnosis.unknown.is_empty() && !verdicts.iter().any(Verdict::has_failed) {
-        verdicts.push(Code::Diagnosis.ok(success.to_owned()));
+        verdicts.extend(success.map(|text| Code::Diagnosis.ok(text.to_owned())));
     }
     verdicts
 }

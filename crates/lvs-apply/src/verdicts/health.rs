@@ -1,28 +1,39 @@
 //! Tests that each changed service keeps a server that passes its checks.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 
 use lvs_protocol::plan::{Health, Server, Service};
-use lvs_protocol::tcpcheck::{CheckResult, SilentVip};
 
-use super::{Code, Level, Verdict, enumerate};
+use super::paths::ProbedServers;
+use super::prior_failures::{PriorFailures, is_in_peak, times_out};
+use super::{Code, Level, Verdict, enumerate, server_states};
 use crate::director::{Director, by_address, serves};
 
+const REPAIR: &str = "correct the check, or repair the servers";
+
 /// Evaluates the services whose names are in `changed`.
-pub(crate) fn evaluate(director: &Director, changed: &BTreeSet<String>) -> Vec<Verdict> {
-    let (overloaded, troubled) = (director.overloaded_servers(), director.troubled_servers());
+pub(crate) fn evaluate(
+    director: &Director,
+    changed: &BTreeSet<String>,
+    probed: &ProbedServers,
+) -> Vec<Verdict> {
+    let prior = PriorFailures::of(director);
     let mut verdicts = Vec::new();
     for (old, new) in director.service_pairs() {
         if changed.contains(&new.name) {
-            verdicts.push(evaluate_service(old, new, &overloaded));
-            verdicts.extend(state_changes(old, new, &troubled));
+            verdicts.push(evaluate_service(old, new, &prior, probed));
+            verdicts.extend(server_states::evaluate(old, new, &prior));
         }
     }
     verdicts
 }
 
-fn evaluate_service(old: Option<&Service>, new: &Service, overloaded: &BTreeSet<IpAddr>) -> Verdict {
+fn evaluate_service(
+    old: Option<&Service>,
+    new: &Service,
+    prior: &PriorFailures,
+    probed: &ProbedServers,
+) -> Verdict {
     let name = &new.name;
     let wanted: Vec<_> = new.servers.iter().filter(|server| server.is_wanted()).collect();
     let passing = wanted.iter().filter(|server| serves(server) && !server.checks.is_empty()).count();
@@ -32,33 +43,58 @@ fn evaluate_service(old: Option<&Service>, new: &Service, overloaded: &BTreeSet<
     if wanted.iter().any(|server| serves(server) || matches!(server.health, Health::Untested(_))) {
         return Code::Checks.note(format!("{name}: no server is known to pass its checks"));
     }
+
     let (problem, help) = if wanted.is_empty() {
-        (
-            format!("{name}: no server would get clients"),
-            "add a server, raise a weight or resume a drained server",
-        )
+        let help = "add a server, raise a weight or resume a drained server; to stop serving, use --force";
+        (format!("{name}: no server would get clients"), help)
     } else {
-        (format!("{name}: no server passes its checks"), "correct the check, or repair the servers")
+        (format!("{name}: no server passes its checks"), REPAIR)
     };
-    let times_out = |server: &&Server| matches!(server.health, Health::TimesOut(_));
-    let peak = format!("{problem}, but the running checks have timed out lately too");
-    let Some(old) = old else {
-        return if wanted.is_empty() {
-            Code::Checks.note(problem)
-        } else if wanted.iter().any(|server| times_out(server) && overloaded.contains(&server.address.ip())) {
-            Code::Checks.note(peak)
-        } else {
-            Code::Checks.failed(problem, help)
-        };
-    };
+    let Some(old) = old else { return evaluate_new_service(&wanted, problem, prior, probed) };
+
     let mut serving = old.servers.iter().filter(|server| serves(server)).peekable();
     if serving.peek().is_none() {
         return evaluate_outage(old, new, &problem);
     }
-    if wanted.iter().any(times_out) && serving.all(|server| server.has_timeouts) {
-        return Code::Checks.note(peak);
+    if wanted.into_iter().any(times_out) && serving.all(|server| server.has_timeouts) {
+        return evaluate_timeouts(&problem, is_in_peak(old));
     }
     Code::Checks.failed(problem, help)
+}
+
+/// Evaluates a new service in which none of the `wanted` servers passes.
+fn evaluate_new_service(
+    wanted: &[&Server],
+    problem: String,
+    prior: &PriorFailures,
+    probed: &ProbedServers,
+) -> Verdict {
+    if wanted.is_empty() {
+        return Code::Checks.note(problem);
+    }
+
+    let silent: Vec<_> = wanted.iter().filter(|server| times_out(server)).collect();
+    if silent.iter().any(|server| prior.slow_hosts.contains(&server.address.ip())) {
+        let is_peak = silent.iter().any(|server| prior.in_peak.contains(&server.address));
+        return evaluate_timeouts(&problem, is_peak);
+    }
+
+    if wanted.iter().any(|server| probed.serving.contains(&server.address)) {
+        return Code::Checks.failed(problem, format!("{REPAIR}; if they are not ready yet, use --force"));
+    }
+    let help = format!("{REPAIR}; if the application does not run yet, use --strict --yes");
+    Code::Checks.at(Level::ConfirmableFailure, problem).with_help(help)
+}
+
+/// Evaluates new checks that time out on servers whose running checks have had timeouts too.
+fn evaluate_timeouts(problem: &str, is_peak: bool) -> Verdict {
+    let message = format!("{problem}, but the running checks have timed out lately too");
+    if is_peak {
+        return Code::Checks.note(message);
+    }
+    Code::Checks
+        .unconfirmed(message)
+        .with_help("unless the servers are overloaded, correct the check: it would take all of them down")
 }
 
 /// Evaluates a service in which no server passes before or after the change. Those that are kept may still serve its clients.
@@ -71,48 +107,8 @@ fn evaluate_outage(old: &Service, new: &Service, problem: &str) -> Verdict {
     }
     let kept = enumerate(kept.iter().map(|server| server.address));
     let message = format!("{problem}, and the clients would lose {kept}, which is kept for them");
-    Code::Checks.failed(message, "first make another server pass; 'tcpcheck status' shows why each fails")
-}
-
-/// Names each server that would go up or down, and each whose state cannot be predicted.
-fn state_changes(old: Option<&Service>, new: &Service, troubled: &BTreeSet<IpAddr>) -> Vec<Verdict> {
-    let running = by_address(old.map_or(&[], |old| &old.servers));
-    let mut verdicts = Vec::new();
-    for server in &new.servers {
-        let subject = format!("{}: {}", new.name, server.address);
-        let was_up = running.get(&server.address).map(|before| before.health == Health::Passes);
-        let level = if troubled.contains(&server.address.ip()) { Level::Note } else { Level::Unconfirmed };
-        verdicts.push(match (&server.health, was_up) {
-            (Health::Passes, _) if server.checks.is_empty() => {
-                Code::ServerState.note(format!("{subject} is not tested: it has no check"))
-            }
-            (Health::Untested(why), _) => Code::ServerState.note(format!("{subject} is not tested: {why}")),
-            (Health::Passes, Some(false)) => Code::ServerState.ok(format!("{subject} would come up")),
-            (Health::Passes, _) | (_, Some(false)) => continue,
-            (Health::Fails(why) | Health::TimesOut(why), Some(true)) => {
-                down_verdict(server, level, format!("{subject} would go down: {why}"))
-            }
-            (Health::Fails(why) | Health::TimesOut(why), None) => {
-                down_verdict(server, level, format!("{subject} would be down: {why}"))
-            }
-        });
-    }
-    verdicts
-}
-
-/// Returns the verdict on a server that fails its checks, with a missing VIP as the likely cause if it can be one.
-fn down_verdict(server: &Server, level: Level, message: String) -> Verdict {
-    let results = server.checks.iter().map(|check| CheckResult {
-        server: server.address.ip(),
-        what: &check.what,
-        error: check.health.error(),
-    });
-    match SilentVip::find(results).first() {
-        Some(silent) if matches!(server.health, Health::TimesOut(_)) => Code::ServerState
-            .at(level, format!("{message}; {}", silent.cause("it")))
-            .with_help(silent.remedy()),
-        _ => Code::ServerState.at(level, message),
-    }
+    let help = "first make another server pass (see 'tcpcheck status'); if the kept one is dead, use --force";
+    Code::Checks.failed(message, help)
 }
 
 #[cfg(test)]
@@ -122,31 +118,70 @@ mod tests {
     use crate::fixtures::{cluster, service, summary};
     use crate::verdicts::coverage::Coverage;
 
+    fn verdicts(director: &Director) -> Vec<Verdict> {
+        evaluate(director, &Coverage::of(&compare::list(director)).services, &ProbedServers::default())
+    }
+
     fn results(director: &Director) -> Vec<String> {
-        summary(&evaluate(director, &Coverage::of(&compare::list(director)).services))
+        summary(&verdicts(director))
     }
 
     /// Describes servers by letters: passes, fails, times out, untested, kept, drained, and slow (passes after a timeout).
+    /// An overloaded one has just gone down with timeouts.
     fn set(servers: &mut Vec<Server>, letters: &str) {
         servers.truncate(letters.len());
         for (server, letter) in servers.iter_mut().zip(letters.chars()) {
             server.health = match letter {
                 'f' | 'k' => Health::Fails("HTTP status 404".to_owned()),
-                't' => Health::TimesOut("timed out".to_owned()),
+                't' | 'o' => Health::TimesOut("timed out".to_owned()),
                 'u' => Health::Untested("a script".to_owned()),
                 _ => Health::Passes,
             };
             (server.is_kept, server.is_drained) = (letter == 'k', letter == 'd');
-            server.has_timeouts = matches!(letter, 's' | 't');
+            server.has_timeouts = matches!(letter, 's' | 't' | 'o');
+            server.has_just_failed = letter == 'o';
         }
     }
 
-    fn after_changed_check(before: &str, after: &str) -> Vec<String> {
+    fn with_changed_check(before: &str, after: &str) -> Director {
         let mut director = cluster();
         set(&mut director.services.running[0].servers, before);
         set(&mut director.services.planned[0].servers, after);
         director.services.planned[0].servers[0].checks[0].digest = 0;
-        results(&director)
+        director
+    }
+
+    fn after_changed_check(before: &str, after: &str) -> Vec<String> {
+        results(&with_changed_check(before, after))
+    }
+
+    fn worst_level(director: &Director) -> Level {
+        verdicts(director).iter().map(|verdict| verdict.level).max().unwrap()
+    }
+
+    #[test]
+    fn timeouts_need_confirmation_outside_a_peak() {
+        for (before, after, expected) in [
+            ("ss", "tt", Level::Unconfirmed),
+            ("st", "tt", Level::Unconfirmed),
+            ("sp", "tp", Level::Unconfirmed),
+            ("so", "ft", Level::Unconfirmed),
+            ("so", "tt", Level::Note),
+        ] {
+            assert_eq!(worst_level(&with_changed_check(before, after)), expected, "{before} to {after}");
+        }
+    }
+
+    #[test]
+    fn failure_in_another_service_excuses_no_server_that_is_up() {
+        for port in [80, 81] {
+            let mut director = with_changed_check("pp", "fp");
+            let mut other = service(112);
+            set(&mut other.servers, "fp");
+            other.servers[0].address.set_port(port);
+            director.services.running.push(other);
+            assert_eq!(worst_level(&director), Level::Unconfirmed, "port {port}");
+        }
     }
 
     #[test]
@@ -178,7 +213,7 @@ mod tests {
     fn server_without_a_check_has_not_passed() {
         let mut director = cluster();
         director.services.planned[0].servers.iter_mut().for_each(|server| server.checks.clear());
-        assert_eq!(results(&director), ["note checks", "note server-state", "note server-state"]);
+        assert_eq!(results(&director), ["note checks", "note server-state"]);
     }
 
     #[test]
@@ -205,6 +240,6 @@ mod tests {
         let mut director = cluster();
         director.services.planned.push(service(112));
         director.services.planned.iter_mut().for_each(|service| set(&mut service.servers, "ff"));
-        assert_eq!(results(&director), ["failed checks", "note server-state", "note server-state"]);
+        assert_eq!(results(&director), ["failed checks", "note server-state"]);
     }
 }

@@ -9,7 +9,9 @@ pub(crate) mod health;
 pub(crate) mod marks;
 pub(crate) mod membership;
 pub(crate) mod paths;
+mod prior_failures;
 pub(crate) mod scripts;
+mod server_states;
 pub(crate) mod service_vips;
 pub(crate) mod vip_unused;
 
@@ -40,6 +42,8 @@ pub(crate) enum Level {
     Unconfirmed,
     /// It is broken, but there is no proof that today's clients would be affected.
     StrictFailure,
+    /// A failure that `--strict --yes` accepts. [`Verdict::under`] resolves it to one of the other levels.
+    ConfirmableFailure,
     Failure,
 }
 
@@ -86,7 +90,7 @@ impl Level {
             Self::Unconfirmed if mode.strict && !mode.yes => Outcome::Failed,
             Self::StrictFailure if mode.strict => Outcome::Failed,
             Self::Note | Self::Unconfirmed | Self::StrictFailure => Outcome::Note,
-            Self::Failure => Outcome::Failed,
+            Self::ConfirmableFailure | Self::Failure => Outcome::Failed,
         }
     }
 }
@@ -94,7 +98,12 @@ impl Level {
 impl Verdict {
     /// Returns the verdict with the result that it has in `mode`. Until then, it has that of a plain run.
     pub(crate) fn under(self, mode: Mode) -> Self {
-        Self { result: self.level.outcome(mode), ..self }
+        let level = match self.level {
+            Level::ConfirmableFailure if mode.strict => Level::Unconfirmed,
+            Level::ConfirmableFailure => Level::Failure,
+            level => level,
+        };
+        Self { result: level.outcome(mode), level, ..self }
     }
 
     pub(crate) fn has_failed(&self) -> bool {

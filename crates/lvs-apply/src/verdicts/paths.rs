@@ -7,13 +7,14 @@
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use lvs_core::text::pluralize;
 use lvs_protocol::findings::Finding;
 use lvs_protocol::paths::{Method, Observation, Path, Target};
 use lvs_protocol::plan::Health;
 
+use super::prior_failures::PriorFailures;
 use super::{Code, Level, Verdict, enumerate};
 use crate::director::Director;
 use crate::new_paths::{ConfiguredPath, Today};
@@ -25,6 +26,15 @@ const MAX_NAMED_SERVERS: usize = 4;
 
 /// The result for each path that was probed.
 pub(crate) type Observations = BTreeMap<Path, Observation>;
+
+/// What the probes of the new paths have shown about the servers, each under its configured address.
+#[derive(Default)]
+pub(crate) struct ProbedServers {
+    /// These have accepted a connection.
+    pub serving: BTreeSet<SocketAddr>,
+    /// These have failed in the same way as a path that works.
+    pub unproven: BTreeSet<SocketAddr>,
+}
 
 /// What a verdict says about its servers.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -56,14 +66,22 @@ pub(crate) fn evaluate(
     new: &[ConfiguredPath<'_>],
     today: &Today,
     observed: &Observations,
-) -> Vec<Verdict> {
-    let context = Context { today, observed, troubled: director.troubled_servers() };
+) -> (Vec<Verdict>, ProbedServers) {
+    let context = Context { today, observed, prior: PriorFailures::of(director) };
+    let mut probed = ProbedServers::default();
     let mut statements: BTreeMap<Statement<'_>, BTreeSet<IpAddr>> = BTreeMap::new();
     // A server that lacks a VIP is named once, at the worst level of its ports.
     let mut lacking = BTreeMap::new();
     for new in new {
+        let statement = context.statement(new);
+        if matches!(statement, Statement::Serves(..)) {
+            probed.serving.insert(new.configured_address());
+        } else if matches!(statement, Statement::Unproven(_)) {
+            probed.unproven.insert(new.configured_address());
+        }
+
         let server = new.path.server.ip();
-        match context.statement(new) {
+        match statement {
             Statement::LacksVip(vip, level) => {
                 let worst = lacking.entry((vip, server)).or_insert(level);
                 *worst = level.max(*worst);
@@ -76,7 +94,9 @@ pub(crate) fn evaluate(
     for ((vip, server), level) in lacking {
         statements.entry(Statement::LacksVip(vip, level)).or_default().insert(server);
     }
-    statements.into_iter().map(|(statement, servers)| verdict(statement, &servers)).collect()
+
+    let verdicts = statements.into_iter().map(|(statement, servers)| verdict(statement, &servers)).collect();
+    (verdicts, probed)
 }
 
 /// Returns the finding of a failure that a firewall could cause for the probe alone.
@@ -92,8 +112,7 @@ fn doubtful_failure(observation: &Observation) -> Option<&Finding> {
 struct Context<'a> {
     today: &'a Today,
     observed: &'a Observations,
-    /// The servers that are down or overloaded today.
-    troubled: BTreeSet<IpAddr>,
+    prior: PriorFailures,
 }
 
 impl<'a> Context<'a> {
@@ -150,8 +169,8 @@ impl<'a> Context<'a> {
     }
 
     fn rate_unreachable(&self, new: &ConfiguredPath<'_>) -> Level {
-        if self.troubled.contains(&new.path.server.ip()) {
-            return Level::Note;
+        if let Some(level) = self.prior.rate_failed_probe(new.configured_address()) {
+            return level;
         }
         // If its checks pass, the server is up, and this path does not lead to it.
         let is_up =
@@ -167,8 +186,10 @@ impl<'a> Context<'a> {
         }
         let is_certain = matches!(observation, Observation::Fails(_));
         let would_be_up = new.has_clients && new.server.is_some_and(|server| server.health == Health::Passes);
-        if self.troubled.contains(&path.server.ip()) && !(is_certain && would_be_up) {
-            return Level::Note;
+        if !(is_certain && would_be_up) {
+            if let Some(level) = self.prior.rate_failed_probe(new.configured_address()) {
+                return level;
+            }
         }
         if would_be_up && self.today.serves_target(path) && (is_certain || self.is_control_answered(new)) {
             return Level::Failure;

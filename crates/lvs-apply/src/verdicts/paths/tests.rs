@@ -24,7 +24,8 @@ fn levels(director: &Director, result: &Observation, control: &Observation) -> V
     let (new, today) = new_paths::find(director, &Marks::new());
     let mut observed: Observations = new.iter().map(|new| (new.path, result.clone())).collect();
     observed.extend(controls(&observed, &today).into_iter().map(|path| (path, control.clone())));
-    evaluate(director, &new, &today, &observed).iter().map(|verdict| verdict.level).collect()
+    let (verdicts, _) = evaluate(director, &new, &today, &observed);
+    verdicts.iter().map(|verdict| verdict.level).collect()
 }
 
 fn with_server(server: Server) -> Director {
@@ -81,7 +82,7 @@ fn running_service_is_probed_once_it_gets_its_vip() {
 }
 
 #[test]
-fn server_that_is_already_down_is_a_note() {
+fn server_that_is_already_down_is_a_note_only_for_that_port() {
     let mut director = cluster();
     add_vip(&mut director, 112);
     director.services.planned.push(service(112));
@@ -89,6 +90,12 @@ fn server_that_is_already_down_is_a_note() {
         service.servers[0].health = Health::TimesOut(String::new());
     }
     assert_eq!(levels(&director, &Silent(finding(VIP_MISSING)), &Serves), [Level::Note, Level::Failure]);
+
+    director.services.planned[1].servers[0].address.set_port(81);
+    assert_eq!(
+        levels(&director, &Silent(finding(VIP_MISSING)), &Serves),
+        [Level::Unconfirmed, Level::Failure]
+    );
 }
 
 #[test]
