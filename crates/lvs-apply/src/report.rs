@@ -146,7 +146,11 @@ impl Report {
     }
 }
 
+/// Formats the verdicts with the failures last, next to the conclusion.
 fn lines(verdicts: &[Verdict]) -> Vec<String> {
+    let mut verdicts = Vec::from_iter(verdicts);
+    verdicts.sort_by_key(|verdict| verdict.has_failed().then_some(verdict.level));
+
     let mut lines = Vec::new();
     for verdict in verdicts {
         lines.push(format!("{:<8}{}", verdict.label(), verdict.message));

@@ -108,6 +108,8 @@ fn idle_servers_do_not_count_and_force_overrides_a_test() {
         host.ok("tcpcheck resume 10.0.0.1");
 
         cluster.files.with_new_site().write(host);
+        // This adds a note, which must come before the failure.
+        edit(host, RULES_FILE, "-s rr", "-s wrr");
         let output = host.run("lvs-apply");
         for line in [
             "Changes\n  + VIP 10.0.0.112\n  + service 10.0.0.112:80 with 2 real servers\n",
