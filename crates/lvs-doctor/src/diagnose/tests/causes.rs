@@ -232,9 +232,12 @@ fn daemon_in_a_container_is_not_called_absent() {
 
 #[test]
 fn hashing_scheduler_without_fallback_fails_beside_a_server_of_weight_0() {
-    for (scheduler, has_fallback, problems) in
-        [("mh", false, &["no-fallback"][..]), ("mh", true, &[]), ("rr", false, &[])]
-    {
+    for (scheduler, has_fallback, problems) in [
+        ("mh", false, &["no-fallback"][..]),
+        ("sh", false, &["no-fallback"]),
+        ("mh", true, &[]),
+        ("rr", false, &[]),
+    ] {
         let mut evidence = balancer("tcp", &[("9.9.9.9:1000", "ESTABLISHED", 899)]);
         let service = &mut evidence.ipvs.table.edit().services[0];
         let idle = json!({"address": "10.1.0.3", "port": 80, "forward": "masq", "weight": 0,
@@ -243,6 +246,11 @@ fn hashing_scheduler_without_fallback_fails_beside_a_server_of_weight_0() {
         service.servers[1].stats.connections = 1;
         (service.scheduler, service.scheduler_flags[0]) = (scheduler.to_owned(), has_fallback);
         assert_eq!(codes(&evidence), problems);
+
+        // Only `sh` gives a share to a server that was added with weight 0.
+        evidence.ipvs.table.edit().services[0].servers[1].stats.connections = 0;
+        let notes = diagnose(&evidence, HOUR).notes;
+        assert_eq!(notes.iter().any(|note| note.code == Code::NoFallback), scheduler == "sh");
     }
 }
 
