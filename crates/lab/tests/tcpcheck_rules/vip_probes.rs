@@ -172,7 +172,9 @@ fn server_without_the_vip_is_removed() {
         assert!(output.contains(cause) && output.contains(remedy), "{output}");
         assert!(!output.contains("application fails") && !output.contains("that host fail"), "{output}");
     }
-    assert!(!site.director.run("tcpcheck status --json").stdout.contains(cause));
+    let json = site.director.run("tcpcheck status --json");
+    assert!(json.stdout.contains("10.0.0.2:80"), "{json}");
+    assert!(!json.stdout.contains(cause), "{json}");
     site.server(2).ok("rs-prep up 10.0.0.100");
     daemon.wait_for_line("10.0.0.2:80 is up", 3 * SECONDS);
     let log = daemon.log();
