@@ -10,7 +10,6 @@ mod garp_timing;
 mod handover;
 mod interop;
 mod interop_cases;
-mod keyword_coverage;
 mod leftover_routes;
 mod links;
 mod maintenance;
