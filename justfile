@@ -18,7 +18,7 @@ lab file="" name="":
 demo *options:
     ./scripts/demo {{options}}
 
-# Benchmarks against keepalived and ipvsadm: just bench [--qemu] [PART...].
+# Benchmarks against keepalived and ipvsadm: just bench [PART...].
 bench *parts:
     ./scripts/bench {{parts}}
 
