@@ -1,7 +1,7 @@
 //! The current commands read, act on and clean up what earlier releases left in /run and /etc.
 //!
-//! tests/released/COMMIT holds the files that the binaries of that commit wrote. To record a release, put its binaries into a
-//! directory below target/ and run `LVS_LAB_RELEASED=$PWD/target/DIR cargo test -p lab --test upgrade COMMIT::`. The tests then
+//! tests/released/VERSION holds the files that the binaries of that version wrote. To record a release, put its binaries into a
+//! directory below target/ and run `LVS_LAB_RELEASED=$PWD/target/DIR cargo test -p lab --test upgrade VERSION::`. The tests then
 //! start with those binaries and save their files in that directory. Recorded files are never edited.
 
 use lab::fixtures::tcpcheck_director::{self, Director, TCPCHECK, two_servers};
@@ -10,17 +10,17 @@ use lab::{Host, Lab, SECONDS, Signal, wait};
 
 /// Runs each listed scenario as a test against the files of one release.
 macro_rules! release {
-    ($commit:ident: $($scenario:ident),+ $(,)?) => {
-        mod $commit {
+    ($version:ident: $($scenario:ident),+ $(,)?) => {
+        mod $version {
             $(#[test]
             fn $scenario() {
-                super::$scenario(stringify!($commit));
+                super::$scenario(stringify!($version));
             })+
         }
     };
 }
 
-release!(ecd2b04:
+release!(v0_1_0_ecd2b04:
     vrrpd_removes_leftovers_and_keeps_released_instances,
     vrrpd_record_replays,
     tcpcheck_keeps_its_services_and_drains,
@@ -28,7 +28,7 @@ release!(ecd2b04:
     rs_prep_restores_settings_and_extends_boot_files,
 );
 
-release!(bfef0b3c:
+release!(v0_2_0_bfef0b3c:
     vrrpd_removes_leftovers_and_keeps_released_instances,
     vrrpd_removes_static_leftovers,
     vrrpd_record_replays,
@@ -43,7 +43,7 @@ release!(bfef0b3c:
 release!(v0_2_0: vrrpd_removes_leftovers_and_keeps_released_instances, vrrpd_record_replays);
 
 // Its other files are identical to those of bfef0b3c.
-release!(f7a29162:
+release!(v0_3_0_f7a29162:
     vrrpd_removes_leftovers_and_keeps_released_instances,
     vrrpd_removes_static_leftovers,
     vrrpd_record_replays,
@@ -61,14 +61,14 @@ release!(v0_3_0_8c8b660a:
     running_table_is_restored_after_a_clear,
 );
 
-// Version 0.3.0. Its other files are identical to those of the earlier releases.
-release!(fe7e0d47: vrrpd_record_replays);
+// Its other files are identical to those of the earlier releases.
+release!(v0_3_0_fe7e0d47: vrrpd_record_replays);
 
-// Version 0.3.1. Its other files are identical to those of the earlier releases.
-release!(bb86acb5: vrrpd_record_replays);
+// Its other files are identical to those of the earlier releases.
+release!(v0_3_1_bb86acb5: vrrpd_record_replays);
 
-// Version 0.4.0. Its other files are identical to those of the earlier releases.
-release!(f70c41fb: vrrpd_record_replays);
+// Its other files are identical to those of the earlier releases.
+release!(v0_4_0_f70c41fb: vrrpd_record_replays);
 
 // Commit 8bdc1ff0. Its other files are identical to those of the earlier releases.
 release!(v0_5_0: vrrpd_record_replays);
