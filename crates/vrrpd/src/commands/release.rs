@@ -72,7 +72,8 @@ fn run(
     let started = clock::now();
     let done = request_release(socket, instance, copy_timeout)?;
     let waited = || (clock::now().since(started) + AGE_RESOLUTION).as_secs_f64();
-    let report = match wait(socket, waited, signals.as_ref(), CopyNotices::new(copy_timeout)) {
+    let mode = signals.as_ref().map_or(WaitMode::Final, WaitMode::Revocable);
+    let report = match wait(socket, waited, mode, CopyNotices::new(copy_timeout)) {
         Ok(report) => report,
         Err(e) if e.is::<Interrupted>() => {
             before
@@ -159,20 +160,29 @@ fn warn_about_unable_successors(report: &Report, waited: f64) {
     }
 }
 
-/// Waits for the handovers that began in the last `waited` seconds, and returns the status after them. A caller
-/// that can undo the release passes its `signals`. The wait then ends before a router without a successor removes its VIPs.
+/// Decides how the wait for a release ends if no router takes over.
+#[derive(Clone, Copy)]
+enum WaitMode<'a> {
+    /// The release stays in any case, so the wait runs until its timeout.
+    Final,
+    /// The caller can undo the release. The wait ends on a signal, or before the routers remove their VIPs.
+    Revocable(&'a Signals),
+}
+
+/// Waits for the handovers that began in the last `waited` seconds, and returns the status after them.
 fn wait(
     socket: &str,
     waited: impl Fn() -> f64,
-    signals: Option<&Signals>,
+    mode: WaitMode<'_>,
     mut notices: CopyNotices,
 ) -> Result<Report> {
     let (mut end, mut progress) = (clock::now() + TIMEOUT, ProgressLine::default());
     let mut poll = Poll::new()?;
     loop {
-        if let Some(signals) = signals {
+        if let WaitMode::Revocable(signals) = mode {
             ensure!(signals.next()?.is_none(), Interrupted);
         }
+
         let report = read(socket)?;
         // A retired instance with the same name may have been leaving since an earlier reload.
         let is_leaving = |router: &&Router| router.state == State::Leaving && router.age <= waited();
@@ -186,13 +196,15 @@ fn wait(
             }
             progress.show(copy);
         }
-        let is_hopeless = |r: &&Router| is_abandoned(r, waited()) && r.age > latest_takeover(r);
-        let is_over = if signals.is_some() && !leaving.is_empty() {
-            leaving.iter().all(is_hopeless)
-        } else {
-            clock::now() >= end
+
+        let is_complete = leaving.is_empty() && !handover.is_some_and(|handover| handover.in_progress);
+        let lacks_successor =
+            |router: &&Router| is_abandoned(router, waited()) && router.age > latest_takeover(router);
+        let gives_up = match mode {
+            WaitMode::Revocable(_) if !leaving.is_empty() => leaving.iter().all(lacks_successor),
+            _ => clock::now() >= end,
         };
-        if is_over || leaving.is_empty() && !handover.is_some_and(|handover| handover.in_progress) {
+        if is_complete || gives_up {
             return Ok(report);
         }
         poll.wait(Some(clock::now() + POLL_INTERVAL), &mut Vec::new())?;

@@ -95,26 +95,35 @@ impl Table {
         columns.into_iter().for_each(|(column, value)| self.add(&KEEPALIVED, &[2, 3, 1, column, n], value));
     }
 
-    fn add_address(&mut self, [n, m]: [u32; 2], a: &Address) {
-        let Some((address, len)) = a.address.split_once('/') else { return };
+    /// Adds a row to the table of virtual addresses.
+    fn add_address(&mut self, [instance, row]: [u32; 2], vip: &Address) {
+        const FAMILY: u32 = 2;
+        const ADDRESS: u32 = 3;
+        const PREFIX_LENGTH: u32 = 5;
+        const INTERFACE: u32 = 8;
+        const IS_SET: u32 = 10;
+        const IS_ADVERTISED: u32 = 11;
+
+        let Some((address, len)) = vip.address.split_once('/') else { return };
         let bytes = match address.parse() {
             Ok(IpAddr::V4(address)) => address.octets().to_vec(),
             Ok(IpAddr::V6(address)) => address.octets().to_vec(),
             Err(_) => return,
         };
         let hex: Vec<String> = bytes.iter().map(|byte| format!("{byte:02X}")).collect();
-        let yes = |yes| integer(if yes { 1_u8 } else { 2 });
+
+        let truth = |is_true| integer(if is_true { 1_u8 } else { 2 });
         let columns = [
-            (2, integer(if bytes.len() == 4 { 1_u8 } else { 2 })),
-            (3, format!("octet\n{}", hex.join(" "))),
-            (5, format!("gauge\n{len}")),
-            (8, format!("string\n{}", a.interface)),
-            (10, yes(a.set)),
-            (11, yes(a.advertised)),
+            (FAMILY, integer(if bytes.len() == 4 { 1_u8 } else { 2 })),
+            (ADDRESS, format!("octet\n{}", hex.join(" "))),
+            (PREFIX_LENGTH, format!("gauge\n{len}")),
+            (INTERFACE, format!("string\n{}", vip.interface)),
+            (IS_SET, truth(vip.set)),
+            (IS_ADVERTISED, truth(vip.advertised)),
         ];
-        columns
-            .into_iter()
-            .for_each(|(column, value)| self.add(&KEEPALIVED, &[2, 6, 1, column, n, m], value));
+        for (column, value) in columns {
+            self.add(&KEEPALIVED, &[2, 6, 1, column, instance, row], value);
+        }
     }
 
     fn add_standard(&mut self, index: [u32; 2], r: &Router) {

@@ -25,6 +25,13 @@ enum Status {
     Failed(HostError),
 }
 
+/// The result of an attempt to install a route or rule.
+struct Addition {
+    status: Status,
+    /// True if the kernel lacked the entry.
+    is_new: bool,
+}
+
 struct Record {
     line: IpLine,
     status: Status,
@@ -96,14 +103,15 @@ impl InstalledLines {
         let record = self.records.remove(&line.entry);
         let (before, mut installed) = record.map_or((Status::New, None), |r| (r.status, r.installed));
         let result = self.add(line, &before, &mut installed, rtnl);
-        let is_restored = matches!(before, Status::Alone | Status::Beside) && matches!(result, Ok((_, true)));
-        let status = result.map_or_else(Status::Failed, |(status, _)| status);
+        let is_restored = matches!(before, Status::Alone | Status::Beside)
+            && matches!(result, Ok(Addition { is_new: true, .. }));
+        let status = result.map_or_else(Status::Failed, |addition| addition.status);
         log_attempt(owner, line, before.error(), status.error());
         self.records.insert(line.entry.clone(), Record { line: line.clone(), status, installed });
         is_restored
     }
 
-    /// Returns the new status, and true if the kernel added something. Adding a route is also the test for its
+    /// Installs a route or rule, and updates `installed`. Adding a route is also the test for its
     /// existence, because listing a large routing table would delay advertisements.
     fn add(
         &mut self,
@@ -111,33 +119,48 @@ impl InstalledLines {
         before: &Status,
         installed: &mut Option<Resolved>,
         rtnl: &mut Rtnl,
-    ) -> Result<(Status, bool), HostError> {
+    ) -> Result<Addition, HostError> {
         let new = rtnl.resolve(&line.entry)?;
         if let Some(old) = installed.take_if(|old| *old != new) {
             rtnl.remove_entry(&old)?;
         }
-        if line.object == Object::Rule && self.rules.is_none() {
+
+        let is_rule = line.object == Object::Rule;
+        if is_rule && self.rules.is_none() {
             self.rules = Some(rtnl.rules()?);
         }
-        let exists =
-            line.object == Object::Rule && self.rules.iter().flatten().any(|found| new.is_rule(found));
-        let result = if !exists && rtnl.add_entry(&new, true)? {
-            (Status::Alone, true)
-        } else if *before == Status::Alone {
-            (Status::Alone, false)
-        } else if !exists && rtnl.add_entry(&new, false)? {
-            (Status::Beside, true)
-        } else if line.is_marked() || installed.is_some() || *before == Status::Inherited {
-            (Status::Beside, false)
-        } else {
-            return Ok((Status::Foreign, false));
+        let is_known_rule = is_rule && self.rules.iter().flatten().any(|found| new.is_rule(found));
+        let added = if is_known_rule { None } else { Self::add_to_kernel(&new, before, rtnl)? };
+
+        let is_new = added.is_some();
+        let is_ours = line.is_marked() || installed.is_some() || *before == Status::Inherited;
+        let status = match added {
+            Some(status) => status,
+            None if *before == Status::Alone => Status::Alone,
+            None if is_ours => Status::Beside,
+            None => return Ok(Addition { status: Status::Foreign, is_new }),
         };
-        self.rules
-            .iter_mut()
-            .filter(|_| line.object == Object::Rule && !exists)
-            .for_each(|r| r.push(new.clone()));
+
+        if is_rule && !is_known_rule {
+            self.rules.get_or_insert_default().push(new.clone());
+        }
         *installed = Some(new);
-        Ok(result)
+        Ok(Addition { status, is_new })
+    }
+
+    /// Returns the status of the entry if the kernel has added it.
+    fn add_to_kernel(new: &Resolved, before: &Status, rtnl: &mut Rtnl) -> Result<Option<Status>, HostError> {
+        let is_alone = rtnl.add_entry(new, true)?;
+        if is_alone {
+            return Ok(Some(Status::Alone));
+        }
+        // The existing route is ours, or a replacement that must stay in effect.
+        if *before == Status::Alone {
+            return Ok(None);
+        }
+
+        let is_beside = rtnl.add_entry(new, false)?;
+        Ok(is_beside.then_some(Status::Beside))
     }
 
     /// Removes a route or rule, or passes it on to another owner that needs it.
