@@ -70,18 +70,27 @@ pub fn fast(ipvs: &mut (impl Ipvs + ?Sized), ops: &dyn Ops, stop: Stop<'_>) -> L
     let is_large = ops.count() > BATCH;
     let groups = Groups::of(ops).filter(|groups| is_large || groups.any_defers_scheduler());
     let Some(mut groups) = groups else { return in_order(ipvs, ops, stop) };
+
+    // First the services. One with an unknown scheduler must fail at once, so its scheduler is not deferred.
     let mut loader = Loader::new(ipvs, ops, stop);
-    groups.disable_deferral(&loader.unknown_schedulers(&groups.first_of_each_scheduler(ops)), ops);
+    let unknown = loader.unknown_schedulers(&groups.first_of_each_scheduler(ops));
+    groups.disable_deferral(&unknown, ops);
     loader.send(groups.services());
-    groups.sort_by_listing(&if is_large { loader.ipvs.listed() } else { Vec::new() });
-    let bare = std::mem::take(&mut loader.bare);
-    loader.send(groups.others(&bare));
+
+    // Then the servers of each service, followed by its deferred scheduler.
+    let kernel_order = if is_large { loader.ipvs.listed() } else { Vec::new() };
+    groups.sort_by_listing(&kernel_order);
+    let deferred = std::mem::take(&mut loader.deferred);
+    loader.send(groups.others(&deferred));
     loader.remove_unscheduled();
+
     let mut loaded = loader.loaded;
-    loaded.refused.sort_unstable_by_key(|(i, _)| *i);
-    loaded.stopped.iter_mut().for_each(|(left, _)| left.sort_unstable());
+    loaded.refused.sort_unstable_by_key(|(index, _)| *index);
     // A stop request that arrived when only scheduler assignments remained has skipped nothing.
-    loaded.stopped = loaded.stopped.filter(|(left, _)| !left.is_empty());
+    loaded.stopped.take_if(|(skipped, _)| skipped.is_empty());
+    if let Some((skipped, _)) = &mut loaded.stopped {
+        skipped.sort_unstable();
+    }
     loaded
 }
 
@@ -119,14 +128,14 @@ struct Loader<'a, I: ?Sized> {
     stop: Stop<'a>,
     loaded: Loaded,
     /// The indices of the operations whose services were added without a scheduler.
-    bare: HashSet<usize>,
+    deferred: HashSet<usize>,
     /// The index and errno of each service whose scheduler could not be set.
     unscheduled: Vec<(usize, i32)>,
 }
 
 impl<'a, I: Ipvs + ?Sized> Loader<'a, I> {
     fn new(ipvs: &'a mut I, ops: &'a dyn Ops, stop: Stop<'a>) -> Self {
-        Self { ipvs, ops, stop, loaded: Loaded::default(), bare: HashSet::new(), unscheduled: Vec::new() }
+        Self { ipvs, ops, stop, loaded: Loaded::default(), deferred: HashSet::new(), unscheduled: Vec::new() }
     }
 
     /// Sends requests in batches until a stop is requested. After that, it only sets the schedulers of services that
@@ -159,7 +168,7 @@ impl<'a, I: Ipvs + ?Sized> Loader<'a, I> {
         for (step, result) in steps.iter().zip(self.ipvs.apply(&ops)) {
             match (*step, result) {
                 (Step::WithoutScheduler(i), Ok(())) => {
-                    self.bare.insert(i);
+                    self.deferred.insert(i);
                 }
                 (_, Ok(())) => {}
                 (Step::Same(i) | Step::WithoutScheduler(i), Err(e)) => self.loaded.refused.push((i, e)),

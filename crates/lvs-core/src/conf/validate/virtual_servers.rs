@@ -11,7 +11,7 @@ use crate::conf::findings::Findings;
 use crate::conf::limits::MAX_TABLE_ENTRIES;
 use crate::conf::model::{Config, GroupEntry, LeftOut, ServerGroup, ServiceId, Target, VirtualServer};
 
-/// Looks up the groups of virtual servers, and merges blocks for the same service.
+/// Looks up the groups of virtual servers, merges blocks for the same service, and leaves out the unusable ones.
 pub(super) fn resolve_virtual_servers(findings: &mut Findings, config: &mut Config) {
     let groups: HashMap<&str, _> = config.server_groups.iter().map(|g| (g.name.as_str(), g)).collect();
     let left = &mut config.left_out;
@@ -22,9 +22,19 @@ pub(super) fn resolve_virtual_servers(findings: &mut Findings, config: &mut Conf
         }
         is_valid
     });
-    let mut seen: HashMap<ServiceId, usize> = HashMap::with_capacity(config.virtual_servers.len());
-    let mut kept: Vec<VirtualServer> = Vec::with_capacity(config.virtual_servers.len());
-    for vs in std::mem::take(&mut config.virtual_servers) {
+
+    let mut merged = merge_duplicates(findings, std::mem::take(&mut config.virtual_servers));
+    left.extend(remove_empty_and_oversized(findings, &mut merged, &groups));
+    config.virtual_servers = merged;
+
+    warn_shared_services(findings, config);
+}
+
+/// Merges each block into the first one for the same service.
+fn merge_duplicates(findings: &mut Findings, blocks: Vec<VirtualServer>) -> Vec<VirtualServer> {
+    let mut seen: HashMap<ServiceId, usize> = HashMap::with_capacity(blocks.len());
+    let mut kept: Vec<VirtualServer> = Vec::with_capacity(blocks.len());
+    for vs in blocks {
         match seen.entry(vs.id()) {
             Entry::Vacant(slot) => {
                 slot.insert(kept.len());
@@ -33,8 +43,18 @@ pub(super) fn resolve_virtual_servers(findings: &mut Findings, config: &mut Conf
             Entry::Occupied(slot) => merge(findings, &mut kept[*slot.get()], vs),
         }
     }
+    kept
+}
+
+/// Removes the virtual servers that have no real servers or do not fit into the table, and returns the latter.
+fn remove_empty_and_oversized(
+    findings: &mut Findings,
+    all: &mut Vec<VirtualServer>,
+    groups: &HashMap<&str, &ServerGroup>,
+) -> Vec<LeftOut> {
+    let mut oversized = Vec::new();
     let mut entries = 0;
-    kept.retain(|vs| {
+    all.retain(|vs| {
         let services = match &vs.target.value {
             Target::Group(name) => groups[name.as_str()].entries.iter().map(|e| e.services()).sum(),
             _ => 1,
@@ -44,10 +64,11 @@ pub(super) fn resolve_virtual_servers(findings: &mut Findings, config: &mut Conf
             let message = format!("the IPVS table would exceed the limit of {MAX_TABLE_ENTRIES} real servers, counted once per address of a group: this virtual server is left out");
             findings.error("too-large", vs.target.place, message).help("use a firewall mark to combine many addresses into one service");
             // Its services must not be enumerated later.
-            left.push(LeftOut { service: None, ..LeftOut::of_service(vs) });
+            oversized.push(LeftOut { service: None, ..LeftOut::of_service(vs) });
             return false;
         }
         entries += own;
+
         let empty = vs.real_servers.is_empty();
         if empty {
             let message = "no real servers: this virtual server is ignored, as keepalived does".to_owned();
@@ -56,8 +77,7 @@ pub(super) fn resolve_virtual_servers(findings: &mut Findings, config: &mut Conf
         }
         !empty
     });
-    config.virtual_servers = kept;
-    warn_shared_services(findings, config);
+    oversized
 }
 
 /// Returns true if the virtual server's group exists, and takes the address family from the group's first address.

@@ -92,9 +92,10 @@ impl Groups {
     /// Returns one operation index per scheduler: that of the first service which gets this scheduler only after its
     /// real servers.
     pub(super) fn first_of_each_scheduler(&self, ops: &dyn Ops) -> Vec<usize> {
-        let bare = self.all.iter().filter(|group| group.defers_scheduler()).filter_map(|group| group.added);
+        let deferred =
+            self.all.iter().filter(|group| group.defers_scheduler()).filter_map(|group| group.added);
         let mut seen = HashSet::new();
-        bare.filter(|i| seen.insert(scheduler(ops.at(*i)))).collect()
+        deferred.filter(|i| seen.insert(scheduler(ops.at(*i)))).collect()
     }
 
     /// Marks services that use one of `schedulers` to get the scheduler when they are added, instead of after their
@@ -138,12 +139,12 @@ impl Groups {
         });
     }
 
-    /// Returns the requests that follow [`Self::services`], in sorted order. `bare` holds the operations that added a
+    /// Returns the requests that follow [`Self::services`], in sorted order. `deferred` holds the operations that added a
     /// service without its scheduler. Each such service gets its scheduler after its last server.
-    pub(super) fn others(&self, bare: &HashSet<usize>) -> impl Iterator<Item = Step> {
+    pub(super) fn others(&self, deferred: &HashSet<usize>) -> impl Iterator<Item = Step> {
         self.runs.chunk_by(|a, b| a.group == b.group).flat_map(|runs| {
             let left = runs.iter().flat_map(|run| run.indices.clone().skip(self.comes_first(run).into()));
-            let service = self.all[runs[0].group as usize].added.filter(|service| bare.contains(service));
+            let service = self.all[runs[0].group as usize].added.filter(|service| deferred.contains(service));
             left.map(Step::Same).chain(service.map(Step::Schedule))
         })
     }
