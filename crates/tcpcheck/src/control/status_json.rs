@@ -10,7 +10,7 @@ use crate::checks::outcome::Outcome;
 use crate::config::build_checks::ServerId;
 use crate::config::check_options::masked;
 use crate::config::service_names::name;
-use crate::monitor::{Monitor, MonitoredCheck};
+use crate::monitor::{Monitor, MonitoredCheck, MonitoredService};
 
 /// Takes a snapshot of the monitor. `in_flight` and `limit` come from the engine. `trusted` is true for a client
 /// that may see what scripts have printed.
@@ -21,27 +21,29 @@ pub(crate) fn snapshot(
     trusted: bool,
     now: Time,
 ) -> Status {
-    let config = monitor.config();
-    let service = |(v, vs): (usize, &lvs_core::conf::model::VirtualServer)| {
-        let health = monitor.services()[v].health();
-        let each = vs.real_servers.iter().zip(&health.servers).enumerate();
-        let servers = each
-            .map(|(r, (s, h))| server(monitor, ServerId { vs: v as u32, rs: r as u32 }, s, h, trusted, now));
-        let sorry = vs.sorry.is_some() && !health.quorum;
-        let by_hand = monitor.services()[v].manual_edits().map(|op| op.to_string()).collect();
-        Service {
-            name: name(vs),
-            quorum: health.quorum,
-            sorry,
-            vip_unreachable: monitor.is_vip_unreachable(v as u32),
-            fail_open: monitor.services()[v].fail_open().symptom(),
-            fail_open_would_keep: monitor.services()[v].fail_open().would_keep(),
-            servers: servers.collect(),
-            by_hand,
-        }
-    };
-    let services = config.virtual_servers.iter().enumerate().map(service).collect();
+    let mut services = Vec::new();
+    for (index, state) in (0..).zip(monitor.services()) {
+        services.push(service(monitor, index, state, trusted, now));
+    }
     Status { checks: monitor.checks().count(), in_flight, limit, services, ..Status::default() }
+}
+
+fn service(monitor: &Monitor, index: u32, state: &MonitoredService, trusted: bool, now: Time) -> Service {
+    let mut servers = Vec::new();
+    for (id, config, monitored) in state.servers() {
+        servers.push(server(monitor, id, config, monitored.health(), trusted, now));
+    }
+
+    Service {
+        name: name(state.config()),
+        quorum: state.quorum().is_reached,
+        sorry: state.is_sorry_active(),
+        vip_unreachable: monitor.is_vip_unreachable(index),
+        fail_open: state.fail_open().symptom(),
+        fail_open_would_keep: state.fail_open().would_keep(),
+        servers,
+        by_hand: state.manual_edits().map(|op| op.to_string()).collect(),
+    }
 }
 
 /// Returns a VIP that a real server may lack, according to its checks in one service.

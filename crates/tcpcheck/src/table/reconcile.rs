@@ -26,7 +26,7 @@ pub(crate) struct Reconciler<I> {
     /// The order in which servers are added otherwise.
     pub(super) order: Arc<ServerOrder>,
     pub(super) server_edits: ServerEdits,
-    /// Services that were deleted or flushed since the last read. Their next state does not count as a manual edit.
+    /// Services that were deleted, flushed or unreadable. Their next state does not count as a manual edit.
     cleared: BTreeSet<ServiceKey>,
     /// True if the last resync found servers that another program had set to weight 0, and left it to the next resync
     /// to decide whether that is a manual edit.
@@ -172,7 +172,7 @@ impl<I: Ipvs> Reconciler<I> {
     /// Replaces the cached table. If the read fails, it returns false, and the next resync finds no manual edits.
     pub(crate) fn reread(&mut self) -> bool {
         let Ok(table) = self.ipvs.read() else {
-            self.record_cleared(&Op::Flush);
+            self.ignore_next_edits();
             return false;
         };
         self.mirror = table;
@@ -187,10 +187,15 @@ impl<I: Ipvs> Reconciler<I> {
     /// Records that another program deleted a service or flushed the table.
     pub(crate) fn record_cleared(&mut self, op: &Op) {
         match op {
-            Op::Flush => self.cleared.extend(self.mirror.services.keys()),
+            Op::Flush => self.ignore_next_edits(),
             Op::DelService(key) => drop(self.cleared.insert(*key)),
             _ => {}
         }
+    }
+
+    /// Keeps the next resync from taking any difference from the cached table for a manual edit.
+    fn ignore_next_edits(&mut self) {
+        self.cleared.extend(self.mirror.services.keys());
     }
 
     /// Returns true if the cached table has this service.
