@@ -195,6 +195,7 @@ fn collect_director(
 ) -> Result<()> {
     let Evidence { config, ipvs, .. } = evidence;
     let check = config.is_file_read.then(|| Job::start("tcpcheck", &[&["check"], config_args].concat()));
+
     // ipvsctl would load the module.
     let is_loaded = Path::new("/proc/net/ip_vs").exists();
     let has_services = !config.summary.services.is_empty();
@@ -203,6 +204,7 @@ fn collect_director(
     if is_loaded && (has_services || config.has_rules || !config.is_file_read) {
         ipvs.table = Job::start("ipvsctl", &["list"]).finish(deadline);
     }
+
     let mut settings = None;
     if is_loaded && (has_services || !ipvs.services().is_empty()) {
         evidence.is_director = true;
@@ -210,12 +212,14 @@ fn collect_director(
         ipvs.hash_order = observe("server order", deadline, hash_order::read);
         ipvs.earlier_connections = observe("connections", deadline, connections::sample);
     }
+
     let floating = config.vips().collect();
     evidence.network =
         network::read(&floating, &evidence.balanced_vips()).context("cannot read the interfaces")?;
     evidence.sockets = observe("listeners", deadline, || Some(sockets::read()));
     evidence.probes = probes::run(evidence, config_args, failed_servers, deadline);
     network::find_dead_gateways(&mut evidence.network);
+
     if let (Some(job), Some(model)) = (check, evidence.config.model.get()) {
         let mut findings: Result<Vec<ConfigFinding>, _> = job.finish_lines(deadline);
         for finding in findings.iter_mut().flatten().filter(|finding| finding.code == Code::NoProgram) {

@@ -103,6 +103,7 @@ fn counterpart<'a>(instance: &Instance, node: Node<'a>) -> Option<&'a Instance> 
 fn missing(one: Node<'_>, other: Node<'_>, nodes: &[Node<'_>], found: &mut Problems) {
     let (a, b) = (one.host, other.host);
     let only = format!("on {a} but not on {b}");
+
     for instance in &one.setup.instances {
         let name = &instance.name;
         let Some(theirs) = counterpart(instance, other) else {
@@ -121,6 +122,7 @@ fn missing(one: Node<'_>, other: Node<'_>, nodes: &[Node<'_>], found: &mut Probl
             found.add(Warning, Code::PeerMissing, name, &cause, ALIGN);
         }
     }
+
     for (name, what) in missing_services(one, other) {
         found.add(Warning, Code::ServiceDiffers, name, &format!("{what} is {only}"), ALIGN);
     }
@@ -131,6 +133,7 @@ fn missing(one: Node<'_>, other: Node<'_>, nodes: &[Node<'_>], found: &mut Probl
         );
         found.add(Warning, Code::SyncDiffers, "lvs_sync_daemon", &cause, ALIGN);
     }
+
     let (Some(ours), Some(theirs)) = (&one.state.drained, &other.state.drained) else { return };
     for server in ours.difference(theirs).filter(|server| has_lasting_drain(one.state, server)) {
         let cause = format!("real server {server} is drained {only}");

@@ -74,23 +74,27 @@ fn execute(mut options: Options) -> io::Result<u8> {
     if let Some(word) = &options.signum {
         return signum(word);
     }
+
     options.read_environment(std::env::var_os)?;
     config::set_config_id(options.config_id.clone());
     if let Some(name) = &options.namespace {
         netns::enter(name).map_err(|e| io::Error::new(e.kind(), format!("network namespace {name}: {e}")))?;
     }
+
     if let Some(log) = &options.config_test {
         return config_test::run(&options, log.as_deref());
     }
     if options.cleanup {
         return flush(&options);
     }
+
     if let Err(e) = Open::read().allow_streams().open(&options.file) {
         let reason = format!("{}: {e}", options.file.display());
         print_error(NAME, &reason);
         start_failure::record(reason);
         return Ok(EXIT_MISSING_CONFIG);
     }
+
     let (namespace, settings) = namespace_and_settings(&options);
     let pid_directory = options.place_pid_files(namespace.as_deref(), &settings);
     let _run_dir = Fallback::if_needed(options.fallback_run_dir()?);
@@ -102,6 +106,7 @@ fn execute(mut options: Options) -> io::Result<u8> {
     if let Some(pid_file) = supervised::pid_file_in_use(&options) {
         return Ok(already_running(&pid_file));
     }
+
     let starter = if options.dont_fork {
         None
     } else {
@@ -114,6 +119,7 @@ fn execute(mut options: Options) -> io::Result<u8> {
     if let Some(status) = pid1_init::start() {
         return Ok(status);
     }
+
     // A security policy may forbid this. The daemons report that.
     let _ = capabilities::keep_for_supervisor();
     if let Some(directory) = &pid_directory {
@@ -123,6 +129,7 @@ fn execute(mut options: Options) -> io::Result<u8> {
     umask(Mode::from_bits_truncate(
         options.umask.or(settings.umask.map(|mask| *mask)).unwrap_or(DEFAULT_UMASK),
     ));
+
     let status = serve(&options, starter);
     // Another daemon in the same namespace may still have files there.
     let _ = pid_directory.map(file::remove_dir);

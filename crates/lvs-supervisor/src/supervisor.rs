@@ -98,11 +98,13 @@ impl Supervisor {
         self.select_children();
         self.lifecycle_scripts.run_startup_until_stop(&self.signals);
         self.handle_signals();
+
         if let Err(e) = self.listen() {
             log::warn!("cannot create the control socket: {e}: only SIGHUP can reload");
         }
         self.ready_by = Some(clock::now() + READY_TIMEOUT);
         self.wait_for_children(Waiter::Startup, Time::ZERO, Vec::new());
+
         let mut events = Vec::new();
         loop {
             let now = clock::now();
@@ -115,12 +117,14 @@ impl Supervisor {
                     );
                 }
             }
+
             self.report_progress(now);
             let is_running = self.children.iter().any(|child| child.running.is_some());
             if let Some(status) = self.status.filter(|_| !is_running) {
                 self.lifecycle_scripts.run_shutdown();
                 return Ok(status);
             }
+
             let own = [self.systemd.deadline(), self.kill_at, self.ready_by];
             self.poll.wait(
                 self.children.iter().map(Supervised::deadline).chain(own).flatten().min(),
@@ -130,6 +134,7 @@ impl Supervisor {
                 log::error!("a child has not stopped within {STOP_TIMEOUT:?}: killing it");
                 self.children.iter().for_each(|child| child.send(KILL));
             }
+
             self.systemd.tick(clock::now());
             self.handle_signals();
             self.restore_pid_files(pid_file);
@@ -227,6 +232,7 @@ impl Supervisor {
                 accepted.iter().map(|error| format!("{error}\nThis error does not prevent the reload.")),
             );
         }
+
         match loaded {
             // A top-level error may hide blocks. Running children report it and keep their configuration.
             Ok((_, findings))
@@ -251,6 +257,7 @@ impl Supervisor {
                 errors.extend((!has_child).then(|| format!("{}: {why}", self.file.display())));
             }
         }
+
         if !self.children.iter().any(|child| child.wanted) {
             log::warn!("{} has no work for vrrpd or tcpcheck: waiting for SIGHUP", self.file.display());
         }

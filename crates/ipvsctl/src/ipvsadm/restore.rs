@@ -125,6 +125,7 @@ fn lines(
         line: 0,
         ended: false,
     };
+
     let mut buffer = vec![0; READ_BYTES];
     let mut kept = 0;
     loop {
@@ -134,6 +135,7 @@ fn lines(
         let got = read(&mut input, &mut buffer[kept..])?;
         let end = kept + got;
         let mut start = 0;
+
         if !begun && !s.program.emulates_ipvsadm() {
             let first = &buffer[..end];
             if needs_conversion(first) {
@@ -143,6 +145,7 @@ fn lines(
             start = if first.starts_with(b"\xef\xbb\xbf") { 3 } else { 0 };
         }
         begun = true;
+
         while let Some(len) = buffer[start..end].iter().position(|b| *b == b'\n').filter(|_| !restore.ended) {
             restore.line(s, &buffer[start..start + len])?;
             start += len + 1;
@@ -155,6 +158,7 @@ fn lines(
             restore.send(s);
             return Ok(restore.status(s));
         }
+
         buffer.copy_within(start..end, 0);
         kept = end - start;
         if kept > MAX_LINE_BYTES {
@@ -198,6 +202,7 @@ impl Restore {
                 rule::parse_with_dropped(after_name.take_while(|word| !is_comment(word)), &System)
             }
         };
+
         match command {
             Ok((Command::Op(op), dropped)) => {
                 for d in dropped.iter().filter(|_| !s.program.emulates_ipvsadm()) {

@@ -12,6 +12,7 @@ pub(crate) fn evaluate(director: &Director) -> Vec<Verdict> {
     if running.is_empty() && planned.is_empty() {
         return Vec::new();
     }
+
     let unused = new_vips_without_service(director);
     let mut verdicts = Vec::new();
     for (old, service) in director.service_pairs() {
@@ -26,10 +27,12 @@ pub(crate) fn evaluate(director: &Director) -> Vec<Verdict> {
                 verdicts.push(Code::ServiceVip.failed(format!("{name} would lose its VIP {vip}"), help));
                 continue;
             }
+
             let is_new = old.is_none_or(|old| !old.addresses.contains(address));
             if director.own_addresses.contains(&vip) || (!is_new && unused.is_empty()) {
                 continue;
             }
+
             let mut message = format!("{name} is on no VIP");
             if !unused.is_empty() {
                 message += &format!(", and no service is on {}", enumerate(&unused));

@@ -50,6 +50,7 @@ pub fn entries<'a>(
             Some((server.endpoint, value))
         })
         .collect();
+
     let drained = |endpoint| {
         let mut all = vs.real_servers.iter().zip(&health.servers);
         all.any(|(server, h)| h.drained && server.endpoint == endpoint)
@@ -57,12 +58,14 @@ pub fn entries<'a>(
     // The sorry server may also be a real server. If that is drained, it gets no clients in either role.
     let sorry = vs.sorry.as_ref().and_then(|s| sorry(s, health.quorum));
     wanted.extend(sorry.filter(|(endpoint, _)| !drained(*endpoint)));
+
     let needs_fallback = health.servers.iter().any(|h| h.suspected || (h.drained && !h.removed));
     keys.iter().map(move |key| {
         let mut service = service(vs, key.family());
         if needs_fallback {
             service.enable_fallback();
         }
+
         let reached = wanted.iter().filter(|(e, s)| s.forward.reaches(key.family(), e.addr));
         let mut servers: Vec<_> = reached.map(|(e, s)| (entry_endpoint(*e, s.forward, key), *s)).collect();
         // If two servers share an endpoint, such as a failed real server that is also the sorry server, the higher

@@ -56,6 +56,7 @@ pub fn evaluate(
     let quiesced_count =
         persistent.filter(|e| inhibits_on_failure || e.servers.values().any(|s| s.weight == 0)).count();
     let is_hashed = table.services.values().any(|e| e.service.is_consistent());
+
     let evaluated = NAMES.into_iter().filter_map(|name| {
         let value = read(name)?;
         let (meaning, advised) = match (name, value) {
@@ -105,6 +106,7 @@ pub fn evaluate(
             (_, 0) => ("counters and rates are frozen, in listings, metrics and for tcpcheck's fast probes".to_owned(), Some(1)),
             _ => ("counters and rates are updated every 2 seconds".to_owned(), None),
         };
+
         let meaning = if name == "expire_nodest_conn" { meaning + &udp_note(table, inhibits_on_failure) } else { meaning };
         Some(Setting { name, value, meaning, advised })
     });

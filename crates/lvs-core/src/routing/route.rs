@@ -94,6 +94,7 @@ pub(super) fn kind(word: &str) -> Option<u8> {
 impl Draft {
     fn option(&mut self, route: &mut Entry, word: &str, words: &mut Words<'_>) -> Result<()> {
         let mut set = |kind, value| drop(route.attributes.insert(kind, value));
+
         match word {
             "table" => set(TABLE, Value::U32(words.id(Namespace::Table)?)),
             "vrf" => set(TABLE, Value::U32(Id::Name(Namespace::Vrf, words.interface()?))),

@@ -23,6 +23,7 @@ pub(super) fn parse(rule: &mut Entry, words: &mut Words<'_>) -> Result<()> {
 fn option(rule: &mut Entry, word: &str, words: &mut Words<'_>) -> Result<()> {
     let mut set = |kind, value| drop(rule.attributes.insert(kind, value));
     let ports = |[from, to]: [u16; 2]| Value::Bytes([from.to_ne_bytes(), to.to_ne_bytes()].concat());
+
     match word {
         "not" => rule.flags |= FIB_RULE_INVERT,
         "from" => rule.from = words.prefix()?,

@@ -27,6 +27,7 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
     for failure in evidence.failures() {
         found.unknown(&failure.command, &failure.reason);
     }
+
     let (mut roles, mut services) = (Vec::new(), Vec::new());
     let (mut director, mut crash) = (None, None);
     if evidence.is_director {
@@ -46,6 +47,7 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
         });
         crash = connection_sync::crash(config, daemons, ipvs);
     }
+
     let role = Role::of(evidence);
     match evidence.real_server.get() {
         Some(check) if role == Role::Director => loopback_role::note_hidden_vips(evidence, check, &mut found),
@@ -61,9 +63,11 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
             rs_prep_findings::add(Severity::Note, note, &mut found);
         }
     }
+
     if roles.is_empty() {
         without_role(evidence, &mut found);
     }
+
     add_socket_options(daemons, &mut found);
     next_boot::mark_temporary_fixes(&mut found);
     let [planned_failover, crash] = [connection_sync::planned_failover(evidence), crash]

@@ -82,6 +82,7 @@ impl<T: DaemonOptions> PlannedOptions<T> {
         if let Some(directory) = &invocation.directory {
             env::set_current_dir(directory)?;
         }
+
         let words = variable.words();
         let unchanged = |line: &[String]| -> Result<Self, PlanError> {
             let options = variable.accept(line)?.options;
@@ -93,6 +94,7 @@ impl<T: DaemonOptions> PlannedOptions<T> {
                 warnings: Vec::new(),
             })
         };
+
         let needs_restart = |what: &str| restart(T::DAEMON, format!("the change of {what} needs a restart"));
         match &invocation.options {
             Some(running) if running.from_file == words => unchanged(&running.command_line(&words)),

@@ -108,6 +108,7 @@ fn finding(host: &HostState, nic: &Nic, leak: Leak) -> Finding {
             })
         }
     };
+
     let setting = if code == "arp-announce" { "arp_announce" } else { "arp_ignore" };
     let (all, own) = (read(&host.all), read(&nic.settings));
     let mut sentence = format!(
@@ -118,6 +119,7 @@ fn finding(host: &HostState, nic: &Nic, leak: Leak) -> Finding {
     if on_lo > 0 && all == 0 {
         sentence.push_str("; the value of lo has no effect, so set it for all");
     }
+
     let required = if code == "arp-announce" { arp_settings::ARP_ANNOUNCE } else { arp_settings::ARP_IGNORE };
     let mut found = Finding::error(code, name, sentence);
     if all != required {

@@ -35,6 +35,7 @@ pub(super) fn reason(
         let why = format!("{evidence}, so this host looks like a director; if it is a real server {also}");
         return Some(KeepReason { why, before: None, master });
     }
+
     let keep = |why, before| Some(KeepReason { why, before, master: false });
     let nic_address = NicAddress::of(host, expected, held);
     if let Some(other) = nic_address.dependent_secondary() {
@@ -45,12 +46,14 @@ pub(super) fn reason(
         let set = word(&format!("{}=1", Key::conf(Family::Inet, device, "promote_secondaries"))).into_owned();
         return keep(why, Some(format!("sysctl -w {set}")));
     }
+
     if nic_address.is_only() {
         let why = format!(
             "it is the only address or network of {device} (is it a VIP at all?), so first give {device} another one"
         );
         return keep(why, Some(format!("ip address add RIP/{} dev {}", prefix.len, word(device))));
     }
+
     if let Some(route) = nic_address.dependent_route() {
         let why = format!(
             "the route to {} through {device} would be removed with it, so replace that route first",
@@ -59,6 +62,7 @@ pub(super) fn reason(
         let replace = format!("ip route replace {} via ROUTER dev {} src RIP", route.to, word(device));
         return keep(why, Some(replace));
     }
+
     let why = format!("it is the main address of {device}, the sender of this host's own connections");
     nic_address.is_first().then(|| keep(why, None)).flatten()
 }

@@ -113,6 +113,7 @@ fn desired_state(dir: &Path, args: &Args, file: Option<&Path>, host: &HostState)
         fix_codes: args.fix.clone().unwrap_or_default(),
         ..Expected::default()
     };
+
     let role = |file| {
         let config = config_file::read(file, |finding| print_notice(finding))?;
         let nat = NatRole::of(&config, host);
@@ -125,6 +126,7 @@ fn desired_state(dir: &Path, args: &Args, file: Option<&Path>, host: &HostState)
         Some(Err(_)) if args.which.config.is_none() => None,
         role => role.transpose()?,
     };
+
     if let Some((role, nat)) = role {
         expected.nat = nat;
         expected.vips = role.vips();
@@ -136,6 +138,7 @@ fn desired_state(dir: &Path, args: &Args, file: Option<&Path>, host: &HostState)
         expected.named = true;
         return Ok(expected);
     }
+
     expected.vips = args.which.vips.iter().map(|addr| vip_as_held(host, *addr, args.tunnel)).collect();
     expected.named = !expected.vips.is_empty();
     if !expected.named {

@@ -48,6 +48,7 @@ pub(crate) fn down(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         true => saved.vips.clone(),
         false => args.which.resolve(|| Ok(host.clone()), Vip::direct, |_, _| Ok(()))?,
     };
+
     let plan = down_steps::down(&host, &vips, &saved, |key| sysctl::read(key).ok().flatten());
     let (mut retired, mut changes) = (Vec::new(), Vec::new());
     if args.persist {
@@ -56,11 +57,13 @@ pub(crate) fn down(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         changes = boot.remove(&retired)?;
     }
     plan.notices.iter().for_each(|notice| out.notice(notice));
+
     let Some(store) = store else {
         plan.steps.iter().try_for_each(|step| out.line(step))?;
         persist_option::print(&changes, out)?;
         return Ok(SUCCESS);
     };
+
     persist_option::ensure_writable(&changes)?;
     run_steps::run_each(&mut kernel, &plan.steps)
         .context("not all undone; fix the cause and run down again")?;
@@ -70,11 +73,13 @@ pub(crate) fn down(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     for vip in &plan.gone {
         out.done(format_args!("{vip}: gone from this host"))?;
     }
+
     persist_option::apply(&changes, out)
         .context("the VIPs would return at the next boot; fix the cause and run the command again")?;
     if args.persist && changes.is_empty() {
         out.done("nothing to remove from the boot files of rs-prep")?;
     }
+
     warn_if_left(&host, &retired, &vips, out);
     // systemd sets this variable for ExecStop. When the unit stops, its VIPs are meant to return.
     if std::env::var_os("SERVICE_RESULT").is_none() {

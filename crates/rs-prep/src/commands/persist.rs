@@ -70,29 +70,34 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     if vips.is_empty() {
         return Err(UsageError("no VIP is on this host; name it, or give --config FILE".to_owned()).into());
     }
+
     // Keep previously persisted VIPs. Files not written by rs-prep are rejected below.
     let existing_text = |format: Format| read_generated_file(&args.root.join(format.path()));
     let existing = existing_text(args.format)?;
     let host_scoped = host_scoped(args, &vips, &existing)?;
     let vips = boot_files::merge(&boot_files::vips_in(&existing), &vips);
     let sync_mode = sync_mode.or(boot_files::sync_mode_in(&existing_text(Format::Sysctl)?));
+
     let (mut files, apply_command) = files(dir, args.format, &vips, &host_scoped, sync_mode)?;
     let breaks_tunnel = vips.iter().any(|vip| host.tunnel_needs_rp_filter_off(vip.addr));
     if breaks_tunnel {
         files.retain(|file| file.path != TUNNEL_SYSCTL);
     }
+
     if !args.write {
         for file in &files {
             out.line(format_args!("# /{}\n{}", file.path, file.text))?;
         }
         return Ok(SUCCESS);
     }
+
     // Check all files before writing the first, so that a conflict changes nothing.
     files.iter().try_for_each(|file| is_generated(&args.root.join(file.path)).map(|_| ()))?;
     reject_second_format(args)?;
     for file in &files {
         write(&args.root, file, out)?;
     }
+
     if breaks_tunnel {
         remove_leftover(&args.root.join(TUNNEL_SYSCTL), out)?;
     }

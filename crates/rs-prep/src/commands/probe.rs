@@ -84,12 +84,14 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
             ));
         }
     }
+
     targets::resolve_marks(&mut table, args.vip, marks);
     // With --dad, an address of the other family serves only to name a host that answers for the VIP.
     let (of_other_family, named): (Vec<IpAddr>, Vec<IpAddr>) =
         args.real_server.iter().partition(|rip| args.dad && rip.is_ipv4() != args.vip.is_ipv4());
     let mut servers = targets::find(args.vip, args.port, &named, args.config.as_deref(), &table)?;
     servers.holders.extend(of_other_family);
+
     let host = Kernel::open()?.read()?;
     let (others, own) = targets::others(&host, servers.targets);
     servers.targets = others;

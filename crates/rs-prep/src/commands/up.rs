@@ -69,6 +69,7 @@ pub(crate) fn up(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         ))
         .into());
     }
+
     let host_scope = args.scope.map(|scope| scope == Scope::Host);
     let route = !args.no_route;
     let mut options = UpOptions {
@@ -78,6 +79,7 @@ pub(crate) fn up(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         label: args.label.clone(),
         ..UpOptions::default()
     };
+
     let mut kernel = Kernel::open()?;
     let vips = args.which.resolve(
         || kernel.read(),
@@ -89,6 +91,7 @@ pub(crate) fn up(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         },
     )?;
     up_steps::ignored_options(&vips, &options).iter().for_each(print_notice);
+
     if args.dry_run {
         let host = kernel.read()?;
         let steps = planned(&host, &vips, &options)?;
@@ -100,16 +103,19 @@ pub(crate) fn up(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         persist_option::print(&changes, out)?;
         return Ok(SUCCESS);
     }
+
     let store = StateFile::lock(dir)?;
     if !args.persist {
         add_vips(&store, &mut kernel, &vips, &options, out)?;
         return Ok(SUCCESS);
     }
+
     // Validate both halves before changing either.
     let host = kernel.read()?;
     planned(&host, &vips, &options)?;
     let boot = BootFiles::read()?;
     persist_option::ensure_writable(&boot.add(dir, &host, &vips, &options)?)?;
+
     add_vips(&store, &mut kernel, &vips, &options, out)?;
     // Plan again, because the files depend on the settings and devices that have just changed.
     let changes = boot.add(dir, &kernel.read()?, &vips, &options)?;

@@ -99,6 +99,7 @@ pub(crate) fn add(
 ) -> Result<Vec<Change>> {
     let format = installed.format()?;
     let text = installed.text(format);
+
     let mut host_scoped = boot_files::host_scoped_in(text);
     for vip in vips {
         if has_host_scope(host, *vip, options) {
@@ -108,12 +109,14 @@ pub(crate) fn add(
         }
         check_format(format, *vip, &host_scoped)?;
     }
+
     let mut all = boot_files::merge(&boot_files::vips_in(text), vips);
     // The unit is read back in this order, so a second run generates the same text.
     all.sort_by_key(|vip| (vip.forwarding, host_scoped.contains(&vip.addr)));
     let current_mode = host.backup_only.filter(|value| *value != 0).map(|_| SyncMode::AsBackup);
     let sync_mode =
         options.sync_mode.or(current_mode).or(boot_files::sync_mode_in(installed.text(Format::Sysctl)));
+
     let persisted_dir = boot_files::state_dir_in(text);
     let state_dir = state_dir.or(persisted_dir.as_deref());
     let program = Program { file: executable, state_dir, host_scoped: &host_scoped };
@@ -121,6 +124,7 @@ pub(crate) fn add(
     if all.iter().any(|vip| host.tunnel_needs_rp_filter_off(vip.addr)) {
         files.retain(|file| file.path != TUNNEL_SYSCTL);
     }
+
     let cleanup = tunnel_cleanup(installed, &files);
     let mut changes: Vec<_> =
         files.into_iter().filter(|file| !installed.has(file)).map(Change::Write).collect();

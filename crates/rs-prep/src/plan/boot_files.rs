@@ -210,10 +210,12 @@ pub(crate) fn files(
             "{vip}: a tunnel needs --format unit, which loads its module and sets rp_filter"
         )));
     }
+
     let mut settings = vec![File { path: SYSCTL, mode: 0o644, text: sysctl(sync_mode) }];
     if sync_mode.is_some() {
         settings.insert(0, File { path: MODULES, mode: 0o644, text: format!("{FILE_HEADER}\nip_vs\n") });
     }
+
     let path = format.path();
     let (mode, text, apply_command) = match format {
         Format::Sysctl => return Ok((settings, "sysctl --system".to_owned())),
@@ -234,6 +236,7 @@ pub(crate) fn files(
             (0o644, text, apply_command.to_owned())
         }
     };
+
     if vips.iter().any(|vip| vip.device() == "tunl0") {
         // The dash suppresses the error while the device does not exist yet.
         let text = format!("{FILE_HEADER}\n-net.ipv4.conf.tunl0.rp_filter = 2\n");

@@ -72,6 +72,7 @@ fn holders(survey: &Survey) -> Option<Finding> {
     if survey.active_active || !survey.is_on_vip_network() {
         return None;
     }
+
     let vip = survey.vip;
     let others = survey.holders();
     let names: Vec<_> = others.iter().map(|mac| survey.name(*mac)).collect();

@@ -131,6 +131,7 @@ pub(crate) fn probe(
     // SNAT rules apply to load-balanced connections only with this setting.
     let has_conntrack =
         matches!(sysctl::read(&Key::path("net/ipv4/vs/conntrack")), Ok(Some(value)) if value != 0);
+
     let mut results = Vec::new();
     let mut by_device: BTreeMap<&str, Vec<Probe>> = BTreeMap::new();
     for &server in servers {
@@ -144,6 +145,7 @@ pub(crate) fn probe(
         else {
             continue;
         };
+
         let nic = host.nics.iter().find(|nic| Some(nic.index) == route.link && nic.arp);
         let Some(nic) = nic else { continue };
         let own = host.addresses.iter().filter(|own| own.device == nic.name).map(|own| own.prefix.addr);
@@ -161,6 +163,7 @@ pub(crate) fn probe(
         }
         by_device.entry(&nic.name).or_default().push(probe);
     }
+
     for (device, probes) in by_device {
         exchange(&mut PacketSocket::on(device)?, host, &probes, &mut results, timing)?;
     }

@@ -48,6 +48,7 @@ fn section(service: &VirtualServer) -> Section {
         ha_suspend,
         virtualhost,
     } = service;
+
     let mut members = BTreeMap::new();
     for server in real_servers {
         members.insert(format!("server {}", *server.endpoint), server_digest(server));
@@ -58,6 +59,7 @@ fn section(service: &VirtualServer) -> Section {
         members
             .insert("the sorry server".to_owned(), digest(&(sorry.inhibit, tunnel_options(*sorry.forward))));
     }
+
     let named = BTreeMap::from([
         (Setting::Scheduler, scheduler.value.clone()),
         (Setting::Persistence, persistence.map_or("off".to_owned(), |seconds| format!("{} s", *seconds))),

@@ -36,6 +36,7 @@ impl Daemon {
         if let Some(rules) = self.rules.as_ref().filter(|_| !shares) {
             return rules.note_on(op);
         }
+
         let Some(table) = &mut self.table else { return String::new() };
         let now = clock::now();
         let is_ours = match op {
@@ -51,6 +52,7 @@ impl Daemon {
             Op::DelService(key) => self.monitor.all_keys().any(|own| own == *key),
             _ => false,
         };
+
         if is_ours {
             table.record_cleared(op);
             // Give a script that recreates the services a full resync interval.
@@ -61,6 +63,7 @@ impl Daemon {
                  (or the untested 'tcpcheck reload'), or stop tcpcheck first"
             );
         }
+
         if !may_be_kept(op) {
             return String::new();
         }

@@ -30,10 +30,12 @@ impl Daemon {
             let host = self.host_state(&desired);
             WantedTable::build(&self.monitor, desired, gone, &host)
         });
+
         let vips_changed = self.vips_may_have_changed(wanted.as_ref().map(|wanted| &wanted.gone));
         if let Some(wanted) = wanted.as_ref().filter(|_| vips_changed) {
             self.withdraw(&wanted.gone);
         }
+
         let has_services = wanted.is_some();
         if let Some(rules) = self.rules.as_mut().filter(|_| has_services) {
             rules.publish_withheld(&self.monitor, now);
@@ -43,6 +45,7 @@ impl Daemon {
             printed = self.notify.prints_table().then(|| (wanted.services.clone(), wanted.gone.clone()));
             self.write_table(wanted, now);
         }
+
         if vips_changed {
             self.announce(now);
         }
@@ -52,6 +55,7 @@ impl Daemon {
         if self.monitor.take_unsaved() {
             self.save_state(now);
         }
+
         self.notify.print_table(printed, || self.monitor.table());
         let notify = &mut self.notify;
         self.monitor.take_first_passes(|monitor, event| {
@@ -67,6 +71,7 @@ impl Daemon {
             let lines = events.iter().flat_map(|event| log_lines::of_event(&self.monitor, event));
             lines.for_each(|line| keepalived_line(format_args!("{line}")));
         }
+
         if has_services || !events.is_empty() {
             self.update_systemd();
         }

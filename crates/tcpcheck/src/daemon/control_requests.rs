@@ -43,6 +43,7 @@ impl Daemon {
         if !matches!(request, Request::SyncRules | Request::Typed(_)) {
             self.apply_stored_edits(clock::now());
         }
+
         let monitor = &self.monitor;
         Ok(Some(match request {
             Request::Status | Request::StatusWithConnections => {

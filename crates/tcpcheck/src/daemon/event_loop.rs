@@ -123,6 +123,7 @@ impl Daemon {
         for scripts in notify.descriptors() {
             engine.watch(scripts, SCRIPTS, Interest::Read)?;
         }
+
         let socket = Self::socket_path(&args, table.as_ref())?;
         if let (Some(rules), Some(socket)) = (&mut rules, &socket) {
             rules.set_socket(std::path::absolute(socket)?);
@@ -133,18 +134,21 @@ impl Daemon {
             runtime.watch_deletions(run_dir::LVS.path());
         }
         engine.watch(&runtime, RUNTIME_EVENTS, Interest::Read)?;
+
         let stop_pipe = pid1_init::take_stop_pipe();
         if let Some(pipe) = &stop_pipe {
             engine.watch(pipe, STOP_PIPE, Interest::Read)?;
             // The pipe also reports the parent's death. That signal would come too early, and can look like a stop request.
             nix::sys::prctl::set_pdeathsig(None)?;
         }
+
         let announcer =
             args.announce.as_deref().map(Announcer::open).transpose().map_err(io::Error::other)?;
         let passive = table
             .as_ref()
             .filter(|_| args.uses_suspicion(std::env::var_os))
             .map(|_| Detector::new(announcer.is_some()));
+
         Ok(Self {
             checksums: ChecksumPublisher::new(&args),
             args,
@@ -285,9 +289,11 @@ impl Daemon {
         if self.local_vips.as_mut().is_some_and(|local_vips| local_vips.tick(now)) {
             self.rewrite_table(now);
         }
+
         if self.runtime.deadline().is_some_and(|due| due <= now) {
             self.handle_runtime_events();
         }
+
         if self.served.due.is_some_and(|due| due <= now) {
             self.publish_served(now);
         }
@@ -300,12 +306,14 @@ impl Daemon {
         if self.state_retry.is_some_and(|due| due <= now) {
             self.save_state(now);
         }
+
         if let Some(passive) = &mut self.passive {
             passive.tick(&mut self.monitor, &mut self.engine, now);
         }
         if self.notify.deadline().is_some_and(|due| due <= now) {
             self.notify.reap(now);
         }
+
         if self.rules.as_ref().and_then(Rules::edits_due).is_some_and(|due| due <= now) {
             self.apply_stored_edits(now);
         }
@@ -319,6 +327,7 @@ impl Daemon {
                 None => self.resync(now),
             }
         }
+
         if self.engine.take_shortage() && self.shortage_log.pass(now).is_some() {
             let limit = self.engine.limit();
             log::warn!("checks wait for a descriptor: at most {limit} at once; raise LimitNOFILE");

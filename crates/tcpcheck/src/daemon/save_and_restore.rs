@@ -38,6 +38,7 @@ pub(super) fn load_saved_state(
         notes.push((Level::Error, why.to_string()));
         DaemonState::default()
     });
+
     let mut saved_state = previous.saved_state;
     if !previous.config.is_empty() && previous.config != state_file::full_path(&args.config) {
         // The new configuration may be an experiment, so do not remove the services of the previous one.
@@ -49,6 +50,7 @@ pub(super) fn load_saved_state(
         };
         notes.extend(shortened(stays.map(line).collect()).map(|line| (Level::Warn, line)));
     }
+
     if let Some(file) = drain_file {
         saved_state.drains = file.replace(&saved_state.drains);
     }
@@ -57,6 +59,7 @@ pub(super) fn load_saved_state(
         saved_state.edits.clear();
         saved_state.service_edits.clear();
     }
+
     saved_state.zero_weights_are_temporary = args.by_vip || handover_may_zero_weights(config);
     saved_state.was_quiescent |= previous.checks.quiescent;
     saved_state.foreign =

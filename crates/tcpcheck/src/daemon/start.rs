@@ -141,6 +141,7 @@ fn watch(
     if args.checks.via == Via::Vip {
         via_vip::permitted()?;
     }
+
     let missing = left_out(&config);
     print_warnings(&notices(&config, &args.options()));
     events::init_process_as(args.compatibility(), "tcpcheck", log::LevelFilter::Info)
@@ -149,12 +150,14 @@ fn watch(
     apply_realtime_settings(&config.global);
     let (programs, notes) = Programs::prepare(&mut config, args.compatibility());
     log_all(&notes);
+
     let mut found = Table::default();
     let mut table = None;
     if args.ipvs {
         let (kernel, contents) = open_table(args, &config)?;
         (table, found) = (Some(kernel), contents);
     }
+
     let owner = table.as_ref().map(|table| &table.owner);
     let (mut saved_state, notes) =
         load_saved_state(args, &config, drains, &found, owner.map_or(1, |k| k.place))?;
@@ -168,18 +171,21 @@ fn watch(
     } else if args.ipvs {
         rules::discard_for(&config).unwrap_or_else(|e| log::error!("{e}"));
     }
+
     let now = clock::now();
     let seed = now.as_nanos() ^ (u64::from(std::process::id()) << 40);
     if args.by_vip {
         found = LocalVips::read()?.conclusive(&found);
     }
     let (monitor, commands) = Monitor::start(config, args.options(), saved_state, &found, seed, now);
+
     let notify = Notifications::new(EventOutput::open(args.events, args.ipvs)?, args.ipvs)?;
     let mut daemon = Daemon::new(monitor, table, rules, notify, args.clone(), seed)?;
     (daemon.loaded_config, daemon.known_findings, daemon.dump_files) = (Some(loaded), findings, dump_files);
     daemon.running_options = RunningOptions::of_this_process(WatchArgs::DAEMON, args.compatibility());
     daemon.set_programs(programs);
     daemon.execute(commands);
+
     let status = daemon.run();
     if args.ipvs && args.compatibility().daemons_run_lifecycle_scripts() {
         LifecycleScripts::new(daemon.config(), Tool::Tcpcheck).run_shutdown();

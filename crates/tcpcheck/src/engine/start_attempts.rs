@@ -123,6 +123,7 @@ impl Engine {
                 });
             }
         };
+
         Ok(match Attempt::connect(dial)? {
             Started::Done(outcome) => Launch::Done(outcome),
             Started::Pending(attempt) => Launch::Unwatched(attempt),

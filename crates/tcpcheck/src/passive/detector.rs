@@ -142,6 +142,7 @@ impl Detector {
             }
             return true;
         }
+
         // A series that has no probe in flight has taken the index of a canceled one, to which the outcome belongs.
         let Some(Some(series @ Series { due: None, .. })) = self.series.get_mut(slot) else { return true };
         let (now, is_recheck) = (ended.at, series.stage == Stage::Recheck);

@@ -40,10 +40,12 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         print_error(&line);
         return ExitCode::from(2);
     }
+
     let cli: Cli = match parse("vrrpd", args) {
         Ok(cli) => cli,
         Err(status) => return ExitCode::from(status),
     };
+
     match cli.subcommand {
         Some(Subcommands::Status { quiet: true, target, .. }) => {
             finish(read(&target.socket).map(|_| String::new()))

@@ -66,9 +66,11 @@ fn run(
     if let Some(router) = before.as_ref().and_then(|before| without_master(before, instance)) {
         bail!("{}: nothing is released, because no other router is master", router.name);
     }
+
     // A release that is left to the daemon would remove the VIPs without a successor.
     let signals =
         requires_successor.then(|| Signals::new(&[SIGINT, SIGTERM, SIGHUP, SIGQUIT])).transpose()?;
+
     let started = clock::now();
     let done = request_release(socket, instance, copy_timeout)?;
     let waited = || (clock::now().since(started) + AGE_RESOLUTION).as_secs_f64();
@@ -85,6 +87,7 @@ fn run(
         // The daemon was stopped meanwhile, so there is nothing to report.
         Err(_) => return Ok(done),
     };
+
     let abandoned: Vec<&Router> = report.instances.iter().filter(|r| is_abandoned(r, waited())).collect();
     if let Some(before) = before.filter(|_| !abandoned.is_empty()) {
         take_back(socket, instance, &before, &abandoned).context("no other router takes over")?;
@@ -95,6 +98,7 @@ fn run(
             names.join(", ")
         );
     }
+
     for Router { name, vips, .. } in abandoned {
         let vips = vips.join(" ");
         print_error(format!(

@@ -47,6 +47,7 @@ fn instance(r: &Router) -> Value {
     let rejected = |why: &[&str]| count(r, why);
     let c = &r.counters;
     let master = r.peers.iter().find(|peer| Some(peer.address) == r.master);
+
     json!({
         "data": {
             "iname": r.name,

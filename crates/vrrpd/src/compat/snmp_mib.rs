@@ -144,6 +144,7 @@ impl Table {
         columns
             .into_iter()
             .for_each(|(column, value)| self.add(&VRRP, &[&[3, 1, column], &index[..]].concat(), value));
+
         let c = &r.counters;
         let rejected = |reasons| count(r, reasons);
         let counters = [
@@ -160,6 +161,7 @@ impl Table {
             rejected(&["auth_type"]),
             rejected(&["short", "long"]),
         ];
+
         let statistics = [1, 3, 6, 1, 2, 1, 68, 2];
         for (column, value) in (1..).zip(counters) {
             // An SNMP Counter32 wraps around.

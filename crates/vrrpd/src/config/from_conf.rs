@@ -30,6 +30,7 @@ use crate::track::{Kind, priority};
 pub fn from_keepalived_conf(parsed: &Parsed) -> DaemonConfig {
     let (config, compatibility) = (&parsed.config, parsed.compatibility);
     let (global, gateways) = (&config.global, Gateways::of(config));
+
     DaemonConfig {
         compatibility,
         origin: None,
@@ -136,6 +137,7 @@ fn spec(parsed: &Parsed, instance: &model::Instance, gateways: &Gateways) -> Spe
     let group = config.sync_groups.iter().find(|g| g.members.iter().any(|m| m.value == instance.name.value));
     let version = version(*instance.version);
     let sync_group_track = group.map(|g| g.track.clone()).unwrap_or_default();
+
     Spec {
         name: instance.name.value.clone(),
         interface: interface.clone(),

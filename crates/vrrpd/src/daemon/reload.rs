@@ -96,12 +96,14 @@ impl<S: ConfigSource> Daemon<S> {
         self.process.lifecycle_scripts = config.lifecycle_scripts;
         (self.loaded_config, self.dump_files) = (config.origin, config.dump_files);
         self.dumped_settings = config.dumped_settings;
+
         let now = clock::now();
         for Instance { spec, tracking, has_had_own_address, .. } in &mut self.instances {
             // A reload retries rejected addresses, because the admin may have fixed the cause.
             tracking.set_addresses_rejected(&spec.name, false);
             *has_had_own_address = false;
         }
+
         self.follow_renames(&config.instances);
         for at in 0..self.instances.len() {
             let keep = config.instances.iter().any(|new| same_router(&self.instances[at].spec, new));
@@ -109,6 +111,7 @@ impl<S: ConfigSource> Daemon<S> {
                 self.retire(at, &config.instances, now);
             }
         }
+
         let (mut changed, mut added) = (Vec::new(), Vec::new());
         for new in config.instances {
             match self.instances.iter().position(|i| !i.retired && same_router(&i.spec, &new)) {
@@ -120,6 +123,7 @@ impl<S: ConfigSource> Daemon<S> {
                 None => added.push(new),
             }
         }
+
         let first_new = self.instances.len();
         added.into_iter().for_each(|new| self.add(new, now));
         self.reconciler.configure(&config.static_config, &self.instances, &mut self.network, now);
@@ -129,11 +133,13 @@ impl<S: ConfigSource> Daemon<S> {
         let added: Vec<&Spec> = self.instances[first_new..].iter().map(|i| &i.spec).collect();
         self.reconciler.remove_stray_vips(&added, &mut self.network);
         changed.into_iter().for_each(|at| self.change(at));
+
         self.handover.configure(config.sync_daemon, config.balanced, &self.instances);
         self.update_sync_daemons();
         self.watch.configure(&config.tracked, now);
         self.notify_queue.notifier.configure(&config.notify);
         self.notify_queue.adopt_groups(&self.instances);
+
         self.restore_maintenance("reload", now);
         self.load_track_states();
         self.find_interfaces();
@@ -141,6 +147,7 @@ impl<S: ConfigSource> Daemon<S> {
         if *config.notify.global.states_on_reload {
             self.notify_queue.repeat_states(&self.instances);
         }
+
         self.remove_stopped();
         memory::trim();
         memory::drop_code_pages();

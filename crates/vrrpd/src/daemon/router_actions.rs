@@ -72,6 +72,7 @@ impl<S: ConfigSource> Daemon<S> {
         if before.state == State::Master && router.state() != State::Master {
             self.instances[at].work.cancel();
         }
+
         // A previous master removes its VIPs soon after it receives the first advertisement. By then the VIPs must be
         // set and announced here.
         let waits = actions.contains(&Action::AwaitVips);
@@ -92,10 +93,12 @@ impl<S: ConfigSource> Daemon<S> {
         if let Some(priority) = deferred {
             self.defer_advert(at, priority, now);
         }
+
         if transmitted && !transmits {
             // Only now, so that the last advertisement could still be sent.
             self.allow_transmit(at, false);
         }
+
         let instance = &self.instances[at];
         if let Some(wait) = instance.router.takes_over_in(now).filter(|_| is_from_advert) {
             self.hand_over(at, HandoverEvent::TakeoverExpected(wait), now);
@@ -104,6 +107,7 @@ impl<S: ConfigSource> Daemon<S> {
         instance.is_prepared = instance.router.is_takeover_near(now);
         self.reconciler.follow(instance, now);
         self.update_deadlines(at);
+
         let RouterSnapshot { state, for_group, .. } = RouterSnapshot::of(&self.instances[at].router);
         if self.instances[at].spec.sync_group.is_some() && for_group != before.for_group {
             self.groups.pending.push_back((at, state, state));

@@ -42,10 +42,12 @@ impl<S: ConfigSource> Daemon<S> {
     pub fn start(mut source: S, name: &str, record: Option<&Path>) -> Result<Self, StartError> {
         let config = source.read()?;
         let settings = summarize(&config);
+
         // The lock comes first: two daemons would remove each other's addresses.
         let (control, state_file, saved) = lock_run_dir(name, config.compatibility)?;
         config.lifecycle_scripts.run_startup();
         sync_daemons::load_module(&config);
+
         let mut network =
             NetworkIo::open(config.garp_intervals.clone()).map_err(|e| StartError::io("open sockets", &e))?;
         check_interfaces(&config, &network.host, |_| false)?;
@@ -56,6 +58,7 @@ impl<S: ConfigSource> Daemon<S> {
         peers::settle(&config.instances, &config.balanced, &mut network);
         let reconciler =
             Reconciler::new(name, state_file).map_err(|e| StartError::io("open the event loop", &e))?;
+
         let opened = (|| {
             let runtime = DaemonRuntime::new(control, Response::of, clock::now())?;
             let (poll, handover) = (Poll::new()?, Handover::new(config.no_connection_handover)?);
@@ -69,6 +72,7 @@ impl<S: ConfigSource> Daemon<S> {
         })();
         let (poll, runtime, handover, split_brain, watch, notifier) =
             opened.map_err(|e| StartError::io("open the event loop", &e))?;
+
         let instances: Vec<Instance> = config.instances.into_iter().map(Instance::new).collect();
         let realtime = Realtime::new(config.realtime);
         let mut daemon = Self {
@@ -93,9 +97,11 @@ impl<S: ConfigSource> Daemon<S> {
             recording: Recording::new(record.map(record_to).transpose()?),
             vrid_locks,
         };
+
         daemon.prepare_host(saved, &config.static_config)?;
         daemon.start_instances(&config.tracked, &config.notify, config.sync_daemon, config.balanced)?;
         daemon.runtime.systemd.ready();
+
         // Frees the memory used for parsing and for the link dump. Code that a takeover needs stays in the page cache.
         drop((config.tracked, config.notify));
         memory::trim();

@@ -83,6 +83,7 @@ impl Sysctls {
     ) -> Vec<(Key, i32)> {
         let index = |key: &Key| Some(host.link(key.interface()?)?.index);
         let current = |key: &Key| sysctl::read(key).ok().flatten();
+
         self.changed.retain(|setting| {
             let is_same_link = index(&setting.key) == Some(setting.link);
             let stays = is_same_link && required.iter().any(|r| r.key == setting.key);
@@ -96,6 +97,7 @@ impl Sysctls {
             self.has_shrunk |= !stays;
             stays
         });
+
         let mut writes = Vec::new();
         for Requirement { key, accepted } in required {
             let Some(original) = current(key).filter(|value| !accepted.contains(value)) else { continue };

@@ -106,6 +106,7 @@ impl Notifier {
             Event::Deleted if !*entry.notify.says_deleted => Event::Removed,
             event => event,
         };
+
         let state = !matches!(event, Event::LowerPriority | Event::Priority(_));
         if state && entry.last == Some(event) {
             return;
@@ -118,6 +119,7 @@ impl Notifier {
                 SubjectKind::Group => keepalived_log::group_state(name, event.name()),
             }
         }
+
         if state {
             entry.last = Some(event);
             self.scripts.clear_failures(&subject);
@@ -125,6 +127,7 @@ impl Notifier {
         if matches!(event, Event::Priority(_)) && !*entry.notify.priority_changes {
             return;
         }
+
         for ScriptCall { keyword, command, arguments } in
             script_calls(&entry.notify, kind, name, event, priority)
         {
@@ -133,6 +136,7 @@ impl Notifier {
                 None => self.scripts.skip(&subject, keyword, command, now),
             }
         }
+
         let mails =
             self.mail.alerts_on_vrrp(entry.notify.mail) && !(event == Event::Fault && *self.mail.no_faults);
         if let Some(email) = email(kind, name, event).filter(|_| mails) {

@@ -178,12 +178,14 @@ impl<'a> Packet<Addresses<'a>> {
         else {
             return Err(Malformed::Short { have, need: HEADER_BYTES });
         };
+
         if first == CARP_FIRST_BYTE
             && usize::from(count) == (CARP_LENGTH - HEADER_BYTES) / 4
             && have == CARP_LENGTH
         {
             return Err(Malformed::Carp(vrid));
         }
+
         let family = Family::of(src);
         let version = version_of(first >> 4)?;
         if first & 0xf != TYPE_ADVERTISEMENT {
@@ -191,6 +193,7 @@ impl<'a> Packet<Addresses<'a>> {
         }
         let listed = usize::from(count) * address_bytes(family);
         check_length(have, length(version, count, family))?;
+
         let is_valid = |pseudo_header| checksum(pseudo_header, summed, src, dst) == 0;
         let pseudo_header = family == Family::Inet6 || version == Version::V3 && is_valid(true);
         if !is_valid(pseudo_header) {
@@ -199,6 +202,7 @@ impl<'a> Packet<Addresses<'a>> {
         if vrid == 0 {
             return Err(Malformed::Vrid);
         }
+
         let (vips, data) = rest.split_at(listed);
         let (auth, interval) = match version {
             Version::V2 => (auth_of(fifth, data), Duration::from_secs(sixth.into())),

@@ -111,6 +111,7 @@ fn replay_entry(
     if matches!(event, Event::Because(_)) {
         return Ok(());
     }
+
     let known = routers.get_mut(&name).ok_or(Problem::UnknownRouter(name))?;
     match event {
         Event::AdvertFilter(advert_filter) => known.advert_filter = advert_filter,

@@ -31,6 +31,7 @@ impl Readiness {
             )
         };
         let resets = |why: &str| format!("a planned failover resets the connections: {why}");
+
         let (state, cause, detail) = match self {
             Self::Ready => (Ready, None, "a planned failover keeps the connections".to_owned()),
             Self::NotInElection => {
@@ -60,6 +61,7 @@ impl Readiness {
             }
             Self::Disabled => (Off, Some("disabled"), "--no-connection-handover is set".to_owned()),
         };
+
         HandoverStatus {
             state,
             cause: cause.map(str::to_owned),

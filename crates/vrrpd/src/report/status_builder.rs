@@ -61,6 +61,7 @@ fn router(
     let (spec, tracked, since) = (&i.spec, i.router.tracked(), i.router.since());
     let state = i.router.state().into();
     let faulty = |k: &Kind| tracked.faults & k.bit() != 0;
+
     Router {
         name: spec.name.clone(),
         state,

@@ -52,6 +52,7 @@ fn write_router(f: &mut String, r: &Router) -> fmt::Result {
     writeln!(f, "  VRID {} on {}, version {}, every {} s", r.vrid, r.interface, r.protocol, r.interval)?;
     writeln!(f, "  priority   {}", priority(&r.why))?;
     writeln!(f, "  addresses  {}", r.vips.join(" "))?;
+
     for unset in r.unset.iter().chain(&r.unset_routes) {
         writeln!(f, "  not set    {unset}")?;
     }
@@ -69,6 +70,7 @@ fn write_router(f: &mut String, r: &Router) -> fmt::Result {
              network, or use unicast_peer in a keepalived.conf"
         )?;
     }
+
     if let Some(master) = r.master.filter(|_| r.state == State::Backup) {
         writeln!(f, "  master     {master}")?;
     }
@@ -78,6 +80,7 @@ fn write_router(f: &mut String, r: &Router) -> fmt::Result {
             "  auth_hmac  {mode}, key {active_key} of {key_ids:?}, {unsigned_accepted} accepted unsigned"
         )?;
     }
+
     write_tracked(f, r)?;
     for p in &r.peers {
         let (priority, plural) = (p.priority, if p.adverts == 1 { "" } else { "s" });
@@ -91,6 +94,7 @@ fn write_router(f: &mut String, r: &Router) -> fmt::Result {
             checksum.unwrap_or_default()
         )?;
     }
+
     writeln!(f, "  packets    {}", packets(r))?;
     for t in r.transitions.iter().rev().take(MAX_TRANSITIONS_SHOWN) {
         writeln!(f, "  {:>8} ago  {} -> {}: {}", age(t.age), t.from, t.to, t.cause)?;

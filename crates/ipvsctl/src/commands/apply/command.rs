@@ -111,6 +111,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let (want, format, scope) = args.wanted.read()?;
     let mut client = Client::open()?;
     warn(&want, &mut client)?;
+
     if args.dry_run {
         let now = views::for_diff(&mut client, &want.table)?;
         print_lines(changes(&now, &want.table, &scope));
@@ -119,6 +120,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         }
         return Ok(0);
     }
+
     let lock = claim();
     let mut tables =
         running_table::open_editor().map(|editor| EditedTables::new(editor, &mut client, &want.table));
@@ -126,6 +128,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         (Err(_), Some(tables)) => require_own_services(tables, &want.table, &scope).map(|()| None)?,
         (lock, _) => Some(lock?),
     };
+
     let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP])
         .map_err(|e| Failure::File("signals".to_owned(), e))?;
     let stop = &mut || stop_reason(&signals);
@@ -140,6 +143,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     forget_drains(&ops);
     // A slow reader of the output must not hold up other changes.
     drop(lock);
+
     if ops.is_empty() {
         Results::print("nothing to do\n");
     }

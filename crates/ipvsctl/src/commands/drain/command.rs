@@ -140,14 +140,17 @@ fn drain_targets(
 ) -> Result<u8, Failure> {
     let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP])
         .map_err(|e| Failure::File("signals".to_owned(), e))?;
+
     for t in &mut targets {
         let adjustments = saved.adjustments(&t.key).map_err(saved_weights_error)?;
         t.server.weight = adjustments.own_weight(t.endpoint, t.server.weight);
         saved.save(&t.key, t.endpoint, &t.to_save()).map_err(saved_weights_error)?;
     }
+
     let changes: Vec<_> = targets.iter().map(|t| t.set_weight(0)).collect();
     let notes = change(client, saved, &targets, &changes)?;
     drop(lock);
+
     Results::print(&(messages::opening(&targets, quiescent_templates_expire()) + &notes));
     let limits = Limits {
         timeout: args.wait,
@@ -158,6 +161,7 @@ fn drain_targets(
     let mut view = Progress::new(stdout().is_terminal(), drain.begun(), drain.deadline());
     let outcome = wait_for_drain(client, &drain, &mut view, &signals)?;
     Results::draw(view.clear());
+
     let saved_weight = |t: &Target| saved.get(&t.key, t.endpoint).ok().flatten().map(|r| r.weight);
     match outcome {
         Outcome::Drained => finish(client, saved, &drain, args.remove),

@@ -102,9 +102,11 @@ pub(super) fn check(
         entry.setting.severity = Severity::Unknown;
         entry
     };
+
     let Some(rules) = rules else {
         return vec![unknown("the rules cannot be listed; is nft or iptables installed?")];
     };
+
     let services = table.services.iter().filter_map(|(key, entry)| match *key {
         ServiceKey::Addr { protocol, vip } => Some(Service { protocol, vip, entry }),
         ServiceKey::Mark { .. } => None,
@@ -113,6 +115,7 @@ pub(super) fn check(
     if services.len().saturating_mul(rules.rules().count()) > MAX_RULE_EVALUATIONS {
         return vec![unknown("there are too many services and rules to evaluate")];
     }
+
     let (mut blocked, mut open) = (Vec::new(), Vec::new());
     for service in services {
         match rules.drops(&service.first_packet()).into_iter().next() {
@@ -120,6 +123,7 @@ pub(super) fn check(
             None => open.push(service),
         }
     }
+
     let mut entries = vec![service_ports(&blocked)];
     // Connection tracking sees a whole connection only with NAT and `net.ipv4.vs.conntrack`. Otherwise it considers the
     // closing packets and the ICMP errors invalid.
@@ -130,6 +134,7 @@ pub(super) fn check(
         .collect();
     entries.extend(invalid_packets(rules, &untracked));
     entries.extend(path_mtu(rules, &untracked));
+
     for interface in nat {
         if keeps_conntrack {
             entries.extend(nat_replies_after_failover(rules, interface));

@@ -131,6 +131,7 @@ fn text(tool: Option<Tool>, name: &str, contents: &str, findings: &[Diag]) -> St
     let teller =
         |d: &Diag| d.teller.filter(|teller| tool.is_some_and(|tool| !is_explained_by(tool, *teller)));
     let mut repeated = repeated(tool, findings);
+
     for d in findings {
         let Some(lines) = repeated.remove(&group_key(tool, d)) else { continue };
         let _ = match teller(d) {
@@ -139,6 +140,7 @@ fn text(tool: Option<Tool>, name: &str, contents: &str, findings: &[Diag]) -> St
             Some(_) => Ok(()),
         };
     }
+
     let count = |s: Severity| findings.iter().filter(|d| d.severity == s).count();
     let left_to_others =
         |s: Severity| findings.iter().filter(|d| d.severity == s && teller(d).is_some()).count();
@@ -154,6 +156,7 @@ fn text(tool: Option<Tool>, name: &str, contents: &str, findings: &[Diag]) -> St
     if !contents.is_empty() {
         let _ = write!(out, "; {contents}");
     }
+
     let mut others = Vec::new();
     for (severity, noun) in
         [(Severity::Error, "error"), (Severity::Warning, "warning"), (Severity::Note, "more note")]

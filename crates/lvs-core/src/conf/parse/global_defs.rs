@@ -133,6 +133,7 @@ fn timeouts(cx: &mut Context<'_>, s: Stmt<'_>, mut out: Timeouts) -> At<Timeouts
 fn sync_daemon(cx: &mut Context<'_>, s: Stmt<'_>) -> Option<SyncDaemon> {
     let zero = At::assumed(0);
     let mut daemon = SyncDaemon::new(Context::text(s, 1)?, At::default());
+
     let mut n = 2;
     while let Some(word) = s.get(n) {
         match word {

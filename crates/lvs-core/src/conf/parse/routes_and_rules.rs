@@ -132,6 +132,7 @@ impl Context<'_> {
         let written: Extra = (0..).map_while(|n| Self::text(s, n)).collect();
         let keywords = keywords(&written);
         let mut line = Line { no_track: keywords.contains(&"no_track"), ..Line::default() };
+
         let mut words = written.iter().cloned().enumerate();
         while let Some((n, mut word)) = words.next() {
             let option = keywords[..n].iter().copied().rfind(|w| *w != "lock").unwrap_or_default();

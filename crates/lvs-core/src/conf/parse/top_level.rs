@@ -45,6 +45,7 @@ pub(in crate::conf) fn config(
         auth_hmac: AuthHmacReader::default(),
     };
     cx.auth_hmac.read_key_file = read_key_file;
+
     let (mut statements, outline) = outline(&mut cx, tree.top(sources));
     if outline.known == 0 && cx.findings.errors() == 0 {
         let place = Place { line: 1, col: 1, file: 0, len: 1 };
@@ -54,6 +55,7 @@ pub(in crate::conf) fn config(
             .error("nothing-here", place, message)
             .help("check that this is the right file and that it is complete");
     }
+
     let mut config = Config { files: sources.files.clone(), outline, ..Config::default() };
     // global_defs supplies defaults regardless of its position in the file.
     for s in statements.iter().filter(|s| s.key == "global_defs") {
@@ -63,6 +65,7 @@ pub(in crate::conf) fn config(
         statements.iter().filter(|s| s.key == block_names::SYNC_GROUP).flat_map(|s| s.stmt.children());
     cx.grouped = lists.filter(|s| s.key() == "group").flat_map(names).map(|name| name.value).collect();
     finish_garp_defaults(&mut cx);
+
     // Only a limited number of findings is kept, and thousands of virtual servers must not crowd out those of other blocks.
     statements.sort_by_key(|s| s.key == block_names::SERVER);
     for s in &statements {
@@ -74,6 +77,7 @@ pub(in crate::conf) fn config(
             mark_invalid(&mut config, *s, before.1, errors);
         }
     }
+
     config.global = std::mem::take(&mut cx.global);
     pass_order::resolve(cx.findings, &mut config, &mut cx.settings.provisional_trackers);
     if !compatibility.has_provisional_checks() {

@@ -24,6 +24,7 @@ pub(super) fn print(out: &mut Writer, config: &Config, settings: &Settings, auth
         instance(out, i, settings.vrrp_instances.get(&*i.name), auth.get(&*i.name), config);
     }
     config.sync_groups.iter().for_each(|g| sync_group(out, g, config));
+
     let delay = |d: &LinkDelay| format!("{} {} {}", quote(&d.interface), seconds(*d.down), seconds(*d.up));
     let delays: Vec<String> = config.link_delays.iter().map(delay).collect();
     list(out, "interface_up_down_delays", &delays);
@@ -35,6 +36,7 @@ pub(super) fn print(out: &mut Writer, config: &Config, settings: &Settings, auth
             });
         });
     }
+
     for g in &config.track_groups {
         out.block(format_args!("track_group {}", quote(&g.name)), |out| members(out, &g.members));
     }
@@ -46,6 +48,7 @@ pub(super) fn print(out: &mut Writer, config: &Config, settings: &Settings, auth
             }
         });
     }
+
     let routes: Vec<_> = config
         .static_routes
         .iter()
@@ -116,6 +119,7 @@ fn instance(
 fn election_keyword(out: &mut Writer, key: &'static str, i: &Instance, global: &Global) {
     let dev = i.interface.as_ref().map_or("", |d| d.as_str());
     let addresses = |list: &[Address]| list.iter().map(|a| address(a, dev)).collect::<Vec<_>>();
+
     match key {
         "state" => out.word(key, if i.state.value == InitialState::Master { "MASTER" } else { "BACKUP" }),
         "virtual_router_id" => out.line(format_args!("{key} {}", i.vrid.value)),

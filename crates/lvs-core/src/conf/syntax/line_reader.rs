@@ -123,6 +123,7 @@ impl<'t> Reader<'_, 't> {
         {
             return self.tokenize_source(line, start, place);
         }
+
         let body = &line[..lexer::without_comment(line)];
         self.warn_truncated_password(line, body, place);
         if let Some((at, name)) = lexer::lookalike(body) {
@@ -132,6 +133,7 @@ impl<'t> Reader<'_, 't> {
             );
             self.findings.warning("odd-character", place, message).help("retype the character");
         }
+
         if let Some(name) = open_definition {
             // A line with only a comment neither continues a definition nor ends it.
             if !body.trim().is_empty() || body.len() == line.len() {
@@ -141,11 +143,13 @@ impl<'t> Reader<'_, 't> {
             }
             return;
         }
+
         if !body.bytes().any(|b| matches!(b, b'$' | b'@' | b'~')) {
             return self.tokenize_source(body, start, place);
         }
         let Some((body, skipped)) = self.for_this_host(body) else { return };
         let place = place.after(skipped);
+
         if let Some((name, value)) = Definitions::parse(body) {
             let blanks = body.len() - body.trim_start().len();
             let len = u16::try_from(name.len() + 1).unwrap_or(u16::MAX);
@@ -155,6 +159,7 @@ impl<'t> Reader<'_, 't> {
             *open_definition = more.then(|| name.to_owned());
             return;
         }
+
         if body.contains('$') || body.trim_start().starts_with('~') {
             return self.expand(body, place, false);
         }

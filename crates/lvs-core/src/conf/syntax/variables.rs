@@ -199,6 +199,7 @@ impl Definitions {
             return Ok(true);
         }
         let Some(definition) = self.named.get(name) else { return Ok(false) };
+
         if path.iter().any(|p| p == name) {
             return Err(ExpandError::Cycle(format!(
                 "${}",
@@ -208,12 +209,14 @@ impl Definitions {
         if path.len() >= MAX_DEFINITION_DEPTH {
             return Err(ExpandError::Deep);
         }
+
         self.in_line += 1;
         self.replaced += 1;
         self.substituted_bytes += definition.value.len();
         if self.in_line > MAX_SUBSTITUTIONS_PER_LINE || self.substituted_bytes > MAX_TOTAL_BYTES {
             return Err(ExpandError::Size);
         }
+
         let text = definition.value.clone();
         path.push(name.to_owned());
         let mut done = 0;
@@ -227,6 +230,7 @@ impl Definitions {
                 return Err(ExpandError::Size);
             }
         }
+
         out.push_str(&text[done..]);
         path.pop();
         Ok(true)

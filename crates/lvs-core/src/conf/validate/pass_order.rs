@@ -74,11 +74,13 @@ pub(in crate::conf) fn advise(config: &Config, env: &Env, findings: &mut Finding
             missing_interfaces(config, instance, host, findings);
         }
     }
+
     untracked_scripts(config, findings);
     exposed_passwords(config, host, findings);
     lvs_sync_daemon::note_missing_sync(config, findings);
     findings.set_block(None);
     undeliverable_email(config, findings);
+
     findings.set_block(Some("virtual_server"));
     for vs in &config.virtual_servers {
         unreachable_quorum(vs, findings);
@@ -89,6 +91,7 @@ pub(in crate::conf) fn advise(config: &Config, env: &Env, findings: &mut Finding
         active_active_scheduler(config, vs, findings);
     }
     findings.set_block(None);
+
     if let Some(host) = host {
         unrunnable_check_programs(config, host, findings);
         unrunnable_tracked_scripts(config, host, findings);
@@ -101,6 +104,7 @@ pub(in crate::conf) fn advise(config: &Config, env: &Env, findings: &mut Finding
     if let Some(validate) = env.regex {
         invalid_regexes(config, validate, findings);
     }
+
     findings.set_block(Some("virtual_server"));
     note_detection_times(config, findings);
     findings.set_block(None);

@@ -12,6 +12,7 @@ pub(super) fn members(findings: &mut Findings, config: &mut Config) {
     let invalid = config.left_out.iter().filter(|l| l.block == INSTANCE).map(|l| l.name.as_str());
     let invalid: HashSet<&str> = invalid.collect();
     let instances: HashSet<&str> = config.instances.iter().map(|i| i.name.as_str()).collect();
+
     let mut check = |group: &str, list: &mut Vec<At<String>>| {
         list.retain(|m| {
             if invalid.contains(m.as_str()) {
@@ -34,12 +35,14 @@ pub(super) fn members(findings: &mut Findings, config: &mut Config) {
             found
         });
     };
+
     for g in &mut config.sync_groups {
         check(&g.name.value, &mut g.members);
     }
     for g in &mut config.track_groups {
         check(&g.name.value, &mut g.members);
     }
+
     config.sync_groups.retain(|g| {
         let empty = g.members.is_empty();
         if empty {

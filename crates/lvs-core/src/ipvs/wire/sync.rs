@@ -180,6 +180,7 @@ pub fn record(c: &Connection<'_>, servers: &Servers) -> Option<Vec<u8>> {
     if c.engine.is_some() || (protocol.is_none() && !template) {
         return None;
     }
+
     let mut flags = method(forwarding.forward)?;
     if template {
         flags |= TEMPLATE;
@@ -189,6 +190,7 @@ pub fn record(c: &Connection<'_>, servers: &Servers) -> Option<Vec<u8>> {
     // The receiver reuses a template's timeout after each new connection, so send the full persistence time.
     let left = u32::try_from(c.expires).unwrap_or(u32::MAX);
     let lifetime = forwarding.persistence.filter(|_| template).unwrap_or(left);
+
     let mut b = vec![if c.client.addr.is_ipv6() { TYPE_INET6 } else { 0 }, number, 0, 0];
     b.extend(flags.to_be_bytes());
     b.extend(state.to_be_bytes());
@@ -202,6 +204,7 @@ pub fn record(c: &Connection<'_>, servers: &Servers) -> Option<Vec<u8>> {
     for e in [c.client, c.virtual_service, c.server] {
         put_address(&mut b, e.addr);
     }
+
     let size = u16::try_from(b.len()).ok()?;
     b[2..4].copy_from_slice(&size.to_be_bytes());
     Some(b)

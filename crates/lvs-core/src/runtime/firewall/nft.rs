@@ -106,6 +106,7 @@ impl Parser<'_> {
             }
             _ => {}
         }
+
         let (condition, length) = match *tokens {
             ["meta", "mark", "set", _, ..] => {
                 self.add(mark(&tokens[3..]).unwrap_or(Action::ComputedMark));
@@ -137,6 +138,7 @@ impl Parser<'_> {
             [header, ..] if is_protocol(header) => (Match::parse(Field::Protocol, false, header), 1),
             _ => (Match::Unknown, 1),
         };
+
         self.matches.push(if self.is_opaque { Match::Unknown } else { condition });
         length
     }

@@ -108,11 +108,13 @@ impl ScriptPolicy {
         let written =
             std::path::absolute(&written).map_err(|error| ProgramError::Missing { path: written, error })?;
         let ResolvedProgram { program, parts } = script_security::resolve(&written)?;
+
         script_security::check_executable(&parts)?;
         run_as.iter().try_for_each(|user| script_security::check_permissions(&parts, user))?;
         let bad_shebang = check_interpreter(&program).is_err();
         let root = run_as.as_ref().map_or_else(|| geteuid().is_root(), |user| user.uid == 0);
         let writable = script_security::first_writable(&parts).filter(|_| root);
+
         let is_from_path = argv.first().is_some_and(|name| !name.contains('/'));
         let is_provisional = self.compatibility.has_provisional_checks()
             && (is_from_path && !root || shebang::is_missing(&program));
@@ -124,6 +126,7 @@ impl ScriptPolicy {
             // An interpreter may find its libraries through its name, so that must not lead through an unsafe link either.
             *first = if is_pinned { &program } else { &written }.display().to_string();
         }
+
         let remark = if self.security { "" } else { " (enable_script_security would refuse it)" };
         match writable {
             Some(writable) if self.security && !is_pinned => Err(ProgramError::Writable(writable).into()),

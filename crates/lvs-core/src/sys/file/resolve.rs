@@ -69,10 +69,12 @@ impl Location {
         if path.as_os_str().len() >= libc::PATH_MAX as usize {
             return Err(Errno::ENAMETOOLONG.into());
         }
+
         let mut trust = Trust::new(geteuid().as_raw(), fs::metadata("/")?.uid());
         let mut dir = Handle::start_of(path)?;
         let mut pending = reversed_components(path);
         let mut links = 0;
+
         while let Some(name) = pending.pop() {
             let is_last = pending.is_empty();
             trust.search(&dir.inode)?;
@@ -82,11 +84,13 @@ impl Location {
                     return Err(unsafe_reason.into());
                 }
             }
+
             let mut file = lookup(&dir, &name, is_last)?;
             if file.is_none() && !is_last && how == Resolve::CreateParents {
                 create_dir(&dir, &name, &trust)?;
                 file = lookup(&dir, &name, is_last)?;
             }
+
             let follows = !is_last || how == Resolve::Target;
             let mut is_proc_link = false;
             if let Some(link) = file.take_if(|file| follows && file.inode.is(libc::S_IFLNK)) {
@@ -107,6 +111,7 @@ impl Location {
                 }
                 file = Some(Handle::open(&dir.fd, &name, OFlag::empty())?);
             }
+
             if is_last {
                 return Ok(Self { dir, name, file, is_proc_link, trust });
             }

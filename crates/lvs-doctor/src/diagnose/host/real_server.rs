@@ -32,6 +32,7 @@ pub(in crate::diagnose) fn diagnose(
     let missing_vips = check.findings.iter().filter(|finding| finding.code == Code::VipMissing).count();
     let has_backup_script = config.notify_scripts().iter().any(|on| on.backup.is_some() || on.any.is_some());
     let masquerades = rules.get().is_some_and(|rules| rules.rules().any(Rule::masquerades_any_source));
+
     for finding in &check.findings {
         let severity = match finding.code {
             Code::ArpIgnore | Code::ArpAnnounce | Code::VipOnNic if must_answer => continue,
@@ -60,6 +61,7 @@ pub(in crate::diagnose) fn diagnose(
         }
     }
     firewall(evidence, found);
+
     // For NAT services with firewall marks, rs-prep lists the real server's endpoints. It has no VIP by which to
     // recognize the director, however well the cluster works.
     let has_only_marks = check.vips.iter().any(|name| name.parse::<Endpoint>().is_ok());

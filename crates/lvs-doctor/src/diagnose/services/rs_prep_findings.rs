@@ -53,6 +53,7 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
             }
         }
     }
+
     untested_announcements(evidence, found);
     let all = &evidence.probes.vips;
     if let Some(probed) = all.iter().position(|probe| matches!(probe, Observed::Skipped)) {

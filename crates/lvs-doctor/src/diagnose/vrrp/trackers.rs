@@ -22,6 +22,7 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, instance: &Router, foun
     for tracker in &instance.tracked {
         unstartable_script(config, tracker, found);
     }
+
     let failed: Vec<_> = instance.failed_trackers().map(|tracker| describe(config, tracker)).collect();
     let what = failed.join(", ");
     let only_checks_fail = instance.failed_trackers().all(|tracker| tracker.kind == TrackerKind::Checks);
@@ -34,6 +35,7 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, instance: &Router, foun
         }
         _ => "vrrpd status  # repair what the tracker tests, or the tracker itself".to_owned(),
     };
+
     match instance.state {
         State::Fault if failed.is_empty() => fault(evidence, instance, own_fault(evidence, instance), found),
         State::Released | State::Init => {}

@@ -127,6 +127,7 @@ impl Fetch {
             self.accepted = search.result();
             return self.finish_window(Step::Switch);
         }
+
         let http = Arc::clone(&self.http);
         let page = &http.pages[self.page];
         let mut bytes = Vec::new();
@@ -143,12 +144,14 @@ impl Fetch {
             }
             true
         };
+
         if let Err(why) = self.response.push(&bytes, ended) {
             return Ok(Step::Failed(Reason::Answer(format!("{}: {why}", page.masked_path()))));
         }
         if !self.response.is_complete() && self.response.body.len() < WINDOW_BYTES {
             return Ok(Step::More);
         }
+
         if let (Some(pattern), Ok(None)) = (&page.pattern, &self.accepted) {
             if pattern.overdue.any() {
                 return Ok(Step::Failed(Reason::Answer(self.slow_regex())));

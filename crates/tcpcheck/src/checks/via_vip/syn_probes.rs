@@ -126,6 +126,7 @@ impl FrameProbes {
         let Some((route, source)) = route.and_then(|route| Some((route, bound.or(route.source)?))) else {
             return Ok(None);
         };
+
         let port = self.free_port()?;
         let from = Endpoint::new(source, port);
         // The server caches this address, and that of `bindto` may currently be on the other director.
@@ -151,6 +152,7 @@ impl FrameProbes {
             sequence: now.as_nanos() as u32,
             one_hop: false,
         };
+
         self.probes.insert(port, probe);
         if let Err(e) = self.send(port) {
             self.end(port, true);
@@ -221,11 +223,13 @@ impl FrameProbes {
             return None;
         }
         let target_mac = probe.mac?;
+
         if !reset {
             // Reset the half-open connection. The response counts even if the reset cannot be sent.
             let channel = self.channels.get(&probe.link)?;
             let _ = channel.send(&ethernet::rst(&probe.path(channel.mac, target_mac, from), ack));
         }
+
         if is_own_address && open {
             self.accepted_own_addresses.insert(from);
             if probe.tries_vip {
@@ -238,6 +242,7 @@ impl FrameProbes {
             let _ = self.send(port);
             return None;
         }
+
         if !is_own_address && !probe.is_answered_by(mac, ack) {
             if !probe.one_hop {
                 // A new sequence number distinguishes the response from those to the earlier SYN.
@@ -246,6 +251,7 @@ impl FrameProbes {
             }
             return None;
         }
+
         let check = probe.check;
         if !open && !reset {
             // The server responded for an older connection from this port. The reset has closed it, so send the SYN again.

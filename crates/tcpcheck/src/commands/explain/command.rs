@@ -72,23 +72,27 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
                 why.to_string()
             })
         })?;
+
     if options.via == Via::Vip {
         via_vip::permitted()?;
     }
     config::disable_init_files(&mut config);
     let (programs, notes) = Programs::prepare(&mut config, compatibility);
     let programs = Arc::new(programs);
+
     let mut out = (!args.json).then(Results::stream);
     if let Some(out) = &mut out {
         let (version, time) = (env!("CARGO_PKG_VERSION"), wall_clock());
         writeln!(out, "tcpcheck {version} on {}, {time}: {path}", host_name())?;
     }
+
     let asked = DrainList::default().with(args.server, DrainMode::Graceful);
     let ours: Vec<ServerId> =
         servers(&config).filter(|(_, _, s)| asked.contains(*s.endpoint)).map(|(id, ..)| id).collect();
     if ours.is_empty() {
         bail!("{}: no virtual server of {path} has this real server", args.server);
     }
+
     let own_addresses = own_addresses(options.via, running_table(&path).is_some());
     let mut checks =
         configured_checks(&config, &Options { via: options.via, own_addresses, ..Options::default() });
@@ -103,6 +107,7 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
             writeln!(out, "\n{}", report.notes.join("\n"))?;
         }
     }
+
     let setup = if is_table { Setup::Table } else { Setup::Conf };
     for check in &checks {
         let task = format!("{} {}", check.key.task, check.key.schedule);
@@ -113,6 +118,7 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
         };
         report.checks.push(reporter.check);
     }
+
     conclude(&report, args.server, out)?;
     Ok(u8::from(!report.passed))
 }

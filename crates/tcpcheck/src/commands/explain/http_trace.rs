@@ -77,11 +77,13 @@ impl<W: Write> Steps<'_, W> {
             Ok(fetch) => fetch,
             Err(e) => return Ok(Outcome::from_error(&e)),
         };
+
         let mut poll = Poll::new()?;
         poll.add(&fetch, 0, Interest::Write)?;
         let (mut end, mut is_late) = (self.begun + timeout, false);
         let mut events = Vec::new();
         let setting = self.setup.timeout_setting();
+
         loop {
             poll.wait(Some(end), &mut events)?;
             let now = clock::now();
@@ -97,6 +99,7 @@ impl<W: Write> Steps<'_, W> {
             if events.is_empty() {
                 continue;
             }
+
             let progress = fetch.ready(now.since(self.begun));
             self.report_progress(http, &fetch)?;
             match progress {

@@ -150,6 +150,7 @@ impl Step<'_> {
         self.done.verify(self.daemon, self.args.wait, || Ok(signals.pause(POLL_INTERVAL)?))?;
         let began = clock::now();
         self.drain()?;
+
         let started = self.wait_for_connections(signals).and_then(|()| {
             self.print(&format!("running {}", self.args.command[0]));
             update_command::start(program, &self.args.command_for(self.server))
@@ -158,8 +159,10 @@ impl Step<'_> {
             self.daemon.send(&Request::Resume(vec![self.server]))?;
             self.print("resumed without an update");
         }
+
         update_command::wait(started?).context(self.server)?;
         self.resume()?;
+
         let update = began..clock::now();
         let mut excused = self.done.restarted_with(self.daemon, self.server)?;
         for earlier in &excused {
@@ -169,6 +172,7 @@ impl Step<'_> {
                 self.server
             ));
         }
+
         self.settle(signals)?;
         for earlier in self.done.paused_during(self.daemon, &update)? {
             warn(&format!(
@@ -178,6 +182,7 @@ impl Step<'_> {
             ));
             excused.push(earlier);
         }
+
         if self.is_repeat {
             self.print(&format!(
                 "if you drained it on the other director, run there: tcpcheck resume {}",

@@ -175,6 +175,7 @@ impl Daemon {
         if let Some(table) = &self.table {
             table.owner.change(next.keys.iter().flatten().copied().collect())?;
         }
+
         let mut drain_file = None;
         if let Some(input) = input {
             (self.loaded_config, drain_file) = (Some(input.loaded), input.drain_file);
@@ -184,17 +185,20 @@ impl Daemon {
             }
         }
         (self.known_findings, self.dump_files) = (findings, dump_files);
+
         // Pending events refer to servers by their indexes in the old configuration, so flush them first.
         self.apply_changes(now);
         if let (Some(rules), Some(table)) = (&self.rules, &mut self.table) {
             next.failed = rules.failed_servers(&next.config);
             table.reread(now);
         }
+
         log_all(&notes);
         // Only the old configuration has the notify scripts of removed servers. `changes` covers these events in the log.
         for event in self.monitor.leaving_events(&next) {
             self.notify.report(self.monitor.config(), self.monitor.services(), &event, now);
         }
+
         self.set_programs(programs);
         self.seed = self.seed.wrapping_add(now.as_nanos());
         if let Some(passive) = &mut self.passive {
@@ -204,12 +208,14 @@ impl Daemon {
         self.monitor.set_reset_after(self.args.reset_after);
         let commands = self.monitor.reload(next, self.seed, now);
         self.patient_checks.cancel_outdated(&commands, &self.monitor, &mut self.engine);
+
         self.engine.set_vips(all_vips(self.monitor.config()));
         self.engine.set_files(&self.monitor.files(), self.args.compatibility());
         self.engine.set_bfd_sessions(&self.monitor.bfd_sessions());
         if let Some(file) = drain_file {
             self.monitor.set_drains(file.replace(self.monitor.drains()), now);
         }
+
         self.notify.configure(self.monitor.config());
         self.quorums.clear();
         self.announcer.iter_mut().for_each(Announcer::cancel_waits);
@@ -218,10 +224,12 @@ impl Daemon {
         self.watch_addresses(now);
         self.set_timeouts();
         self.reconcile_sync_daemons();
+
         self.apply_changes(now);
         self.reconcile_reset_sysctl();
         self.save_state(now);
         self.publish_checksums(now);
+
         // Freeing a large configuration is slow and must not delay the checks.
         let cleanup = Background::spawn("tidy", CLEANUP_STACK_BYTES, move || {
             drop(old);
@@ -231,6 +239,7 @@ impl Daemon {
         if let Err(e) = cleanup {
             log::debug!("cannot start the thread that frees the old configuration: {e}");
         }
+
         changes.iter().for_each(|line| log::info!("{line}"));
         self.update_systemd();
         Ok(())

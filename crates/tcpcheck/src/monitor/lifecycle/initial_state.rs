@@ -97,6 +97,7 @@ impl Monitor {
         let serving: Vec<_> = each.clone().map(|(vs, keys)| desired::serving(vs, keys, found)).collect();
         let weights: Vec<_> = each.map(|(vs, keys)| desired::table_weights(vs, keys, found)).collect();
         let mut monitor = Self { gone, reserved, options, drains: saved_state.drains, ..Self::default() };
+
         // A server that the administrator removed is missing from the table but is not down.
         let changed = manually_edited(&config, &keys, &saved_state.edits);
         let removed = &removed_by_drains(&config, &keys, &monitor.drains) | &changed;
@@ -109,6 +110,7 @@ impl Monitor {
                 kept.insert(id);
             }
         }
+
         let is_up = |id| serves(id) && !kept.contains(&id);
         let known = |id: ServerId| match serving[id.vs as usize] {
             Some(_) => Some(is_up(id) || removed.contains(&id)),
@@ -116,6 +118,7 @@ impl Monitor {
         };
         let with_quorum: BTreeSet<_> =
             servers(&config).filter(|(id, ..)| is_up(*id)).map(|(id, ..)| id.vs).collect();
+
         let wanted = configured_checks(&config, &monitor.options);
         drop_checks(&mut config);
         let checks: Vec<_> = wanted.into_iter().map(|w| monitor.new_check(w, &known, seed, now)).collect();
@@ -125,10 +128,12 @@ impl Monitor {
         };
         monitor
             .set_config(config, keys, quorum, |id| MonitoredServer::new(serves(id), kept.contains(&id), now));
+
         monitor.restore_blocked_probes(&saved_state.blocked_probes);
         monitor.checks.reserve_exact(checks.len());
         let mut commands: Vec<_> =
             (0..).zip(checks).map(|(number, w)| monitor.add_check(number, w)).collect();
+
         monitor.keep_weights(|monitor, id| {
             let is_own = !changed.contains(&id) && !monitor.drains.contains(monitor.endpoint(id));
             let weight = weights[id.vs as usize].as_ref()?[id.rs as usize]?;
@@ -136,6 +141,7 @@ impl Monitor {
                 || saved_state.drained_before.contains(monitor.endpoint(id));
             Some(weight).filter(|weight| is_own && serves(id) && !(is_temporary && *weight == 0))
         });
+
         monitor.update_all(now);
         commands.extend(monitor.stop_unneeded_standbys(now));
         monitor.restore_manual_edits(saved_state.edits, found);

@@ -183,6 +183,7 @@ impl Monitor {
                 same_task.entry(watched.key.task.clone()).or_default().push(watched);
             }
         }
+
         let mut all = Vec::with_capacity(wanted.len());
         for ConfiguredCheck { key, servers } in wanted {
             if let Some((number, watched)) = same.remove(&key) {

@@ -30,6 +30,7 @@ impl Monitor {
         let was_up = watched.state.is_up();
         let verdict = watched.state.observe(&outcome, now);
         let mut changed = matches!(verdict, Some(Verdict::Up | Verdict::Down));
+
         match &outcome {
             Outcome::Pass { weight, latency } => {
                 self.latencies.add(*latency);
@@ -43,6 +44,7 @@ impl Monitor {
             }
             Outcome::Unknown(_) => {}
         }
+
         let has_passed = matches!(outcome, Outcome::Pass { .. });
         let changes =
             watched.attempts.record(outcome, watched.key.schedule.retries, watched.state.is_up(), now);
@@ -51,6 +53,7 @@ impl Monitor {
         if let Some(reason) = watched.suspicion.take() {
             self.set_suspicion(check, (!has_passed).then_some(*reason));
         }
+
         for &id in &servers {
             self.start_standbys(id, check, was_up, now);
             let has_other_checks = self.review_probe(id, check);
@@ -62,6 +65,7 @@ impl Monitor {
             self.review_fail_open(id, check, changes.affects_fail_open, now);
             self.report_confirmed_state(id);
         }
+
         if has_passed {
             self.spread_check(check, was_due, now);
         }
@@ -71,6 +75,7 @@ impl Monitor {
                 self.add_event(id.vs, EventKind::Held(id, self.endpoint(id), rest));
             }
         }
+
         let is_suspended = servers.iter().all(|id| self.suspended.contains(&id.vs));
         self.release_deferred_services(check, now);
         let is_idle = self.idle_if_unneeded(check, now);

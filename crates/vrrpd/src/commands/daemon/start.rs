@@ -81,6 +81,7 @@ pub(in crate::commands) fn daemon(run: DaemonArgs) -> ExitCode {
     if let Some(status) = pid1_init::start() {
         return ExitCode::from(status);
     }
+
     run.id.apply();
     let compatibility = run.braces.compatibility();
     let path = run.config_path().map(Path::to_owned);
@@ -96,16 +97,19 @@ pub(in crate::commands) fn daemon(run: DaemonArgs) -> ExitCode {
         no_connection_handover: run.no_connection_handover,
         bird_socket: run.bird_socket,
     };
+
     // Entering the namespace needs a capability that is dropped next.
     let entered = path.as_deref().and_then(Path::to_str).map_or(Ok(()), enter_namespace);
     if run.cleanup {
         return flush(Some(source), &run.target.socket);
     }
+
     let level = if run.verbose > 0 { LevelFilter::Debug } else { LevelFilter::Info };
     if let Err(e) = events::init_process_as(compatibility, "vrrpd", level) {
         print_error(&e);
         return ExitCode::FAILURE;
     }
+
     if let Err(e) = entered {
         log::error!("{e}");
     }
@@ -115,6 +119,7 @@ pub(in crate::commands) fn daemon(run: DaemonArgs) -> ExitCode {
             log::warn!("{warning}");
         }
     }
+
     let status = serve(source, &run.target.socket, run.record.as_deref(), run.metrics_listen);
     log::logger().flush();
     status

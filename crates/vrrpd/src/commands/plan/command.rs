@@ -54,6 +54,7 @@ fn plan() -> Result<Plan<Vip>> {
     let PlannedOptions { options: mut args, have_changed, have_other_changes, obstacle, warnings } = planned;
     args.braces = presence.compatibility().into();
     args.id.apply();
+
     let is_running = !matches!(presence, Presence::Stopped);
     let routers = if is_running { read(&vrrpd_socket_name())?.instances } else { Vec::new() };
     let has_changed =
@@ -66,6 +67,7 @@ fn plan() -> Result<Plan<Vip>> {
         warnings,
         ..Plan::default()
     };
+
     let (config, warnings) = match load(&args) {
         Ok((config, _)) if !is_running && is_left_to_tcpcheck(&config)? => return Ok(Plan::default()),
         Ok(read) => read,
@@ -76,6 +78,7 @@ fn plan() -> Result<Plan<Vip>> {
         }
         Err(e) => return Err(Invalid(e).into()),
     };
+
     let host = HostSnapshot::read(&mut Rtnl::open()?)?;
     let is_known = |spec: &Spec| routers.iter().any(|router| vips::is_same_router(router, spec));
     check_interfaces(&config, &host, is_known).map_err(|e| Invalid(e.into()))?;
@@ -87,6 +90,7 @@ fn plan() -> Result<Plan<Vip>> {
     if !has_changed {
         return Ok(plan);
     }
+
     plan.settling_time = differences::settling_time(&config);
     let loaded = presence.invocation().and_then(Invocation::settings);
     if is_running {

@@ -37,11 +37,13 @@ impl NetworkIo {
             return Err(io::ErrorKind::AddrNotAvailable.into());
         };
         instance.last_source = source;
+
         let spec = &instance.spec;
         let link = self.tx_link(spec, link);
         let Some(vrrp) = self.sockets.iter().find(|socket| socket.is_for(spec, link)) else {
             return Err(io::ErrorKind::NotConnected.into());
         };
+
         let packet = Packet {
             version: spec.params.version,
             vrid: spec.vrid,
@@ -51,6 +53,7 @@ impl NetworkIo {
             pseudo_header: spec.pseudo_header,
             vips: &spec.advert_filter.vips[..],
         };
+
         let checksum_group =
             spec.advert_filter.old_checksum_group.filter(|_| spec.old_checksum || instance.old_checksum);
         let peers = &spec.advert_filter.peers;
@@ -62,6 +65,7 @@ impl NetworkIo {
         let group = iter::once(None).chain(direct_macs).map(|mac| (spec.mcast_group, TTL, mac));
         let group = group.filter(|_| peers.is_empty());
         let targets = group.chain(peers.iter().map(|p| (p.addr, spec.unicast_ttl, None)));
+
         let mut result = Ok(());
         // All peers get the same sequence number, which must exceed that of the previous master.
         instance.ah.number = instance.ah.number.wrapping_add(1);
@@ -74,6 +78,7 @@ impl NetworkIo {
             }
             // The kernel would replace an ID of 0.
             instance.ip_id = instance.ip_id.wrapping_add(1).max(1);
+
             self.packet.clear();
             packet.emit(src, checksum_group.unwrap_or(dst), &mut self.packet);
             sign(&mut self.packet, dst);
@@ -81,6 +86,7 @@ impl NetworkIo {
                 let header = Ipv4Header { src, dst, ttl, id: instance.ip_id };
                 self.packet = auth_ah::seal(key, instance.ah, header, &self.packet);
             }
+
             let route = Route { src, dst, ttl, id: instance.ip_id };
             if let Some(mac) = mac {
                 let frame =

@@ -170,6 +170,7 @@ fn finish(cx: &mut Context<'_>, d: Draft<'_>, stmt: Stmt<'_>) -> VirtualServer {
     protocol_and_scheduler::check_protocol(cx.findings, &out, stmt.place(0));
     protocol_and_scheduler::restrict_one_packet(cx.findings, &mut out);
     persistence::require_persistence_for_all_ports(cx.findings, &mut out, &[]);
+
     let (port, any_port) = match &out.target.value {
         Target::Addr(e) => (e.port, false),
         _ => (0, true),
@@ -183,11 +184,13 @@ fn finish(cx: &mut Context<'_>, d: Draft<'_>, stmt: Stmt<'_>) -> VirtualServer {
         any_port,
         check: Check { interval: out.delay_loop, alpha: out.alpha, ..d.check },
     };
+
     out.real_servers = Vec::with_capacity(d.servers.len());
     for s in d.servers {
         out.real_servers.extend(real_server::read(cx, s, &defaults));
     }
     drop_duplicate_real_servers(cx.findings, &mut out.real_servers);
+
     if any_port {
         let servers = out.real_servers.first().map(|r| Family::of(r.endpoint.addr));
         out.family = d.family.map(|f| f.value).or(servers).unwrap_or(Family::Inet);
@@ -197,6 +200,7 @@ fn finish(cx: &mut Context<'_>, d: Draft<'_>, stmt: Stmt<'_>) -> VirtualServer {
     let family = (!matches!(out.target.value, Target::Group(_))).then_some(out.family);
     out.real_servers
         .retain(|r| cx.check_server_family(real_server::REAL_SERVER, r.endpoint, r.forward.value, family));
+
     out.granularity = cx.granularity(d.granularity, out.family);
     persistence::granularity_implies_persistence(cx.findings, &mut out);
     out.sorry = d.sorry.and_then(|s| {
@@ -205,6 +209,7 @@ fn finish(cx: &mut Context<'_>, d: Draft<'_>, stmt: Stmt<'_>) -> VirtualServer {
         cx.check_server_family("sorry_server", endpoint, forward.value, family).then_some(())?;
         Some(Sorry { endpoint, forward, inhibit: d.sorry_inhibit })
     });
+
     cap_quorum(cx.findings, &mut out);
     out
 }

@@ -35,6 +35,7 @@ pub(super) fn read(cx: &mut Context<'_>, stmt: Stmt<'_>, defaults: &Defaults) ->
         ..RealServer::new(defaults.check.probe.connect_to.value, defaults.forward.value)
     };
     let (mut check_defaults, mut virtualhost) = (defaults.check.clone(), defaults.virtualhost.clone());
+
     let mut checks = Vec::new();
     let keywords = keywords();
     for s in cx.statements(stmt, keywords) {
@@ -55,9 +56,11 @@ pub(super) fn read(cx: &mut Context<'_>, stmt: Stmt<'_>, defaults: &Defaults) ->
             other => cx.assert_unused(other, keywords),
         }
     }
+
     (out.endpoint, out.written_port) = cx.server_endpoint(stmt, out.forward.value, defaults)?;
     let target = Endpoint { addr: out.endpoint.addr, port: out.written_port };
     (check_defaults.probe.connect_to, check_defaults.alpha) = (At::assumed(target), out.alpha);
+
     out.checks.reserve_exact(checks.len());
     for (key, s) in checks {
         let Some(check) = health_check::read(cx, key, s, &check_defaults, virtualhost.as_ref()) else {

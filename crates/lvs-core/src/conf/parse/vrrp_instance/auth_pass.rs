@@ -57,6 +57,7 @@ impl Context<'_> {
                 .help("remove the block, or write version 2");
             return None;
         }
+
         let Some(pass) = pass else {
             // Assuming PASS would cause a split brain, because keepalived sends no password in this case.
             let message =
@@ -73,6 +74,7 @@ impl Context<'_> {
                 .help("add auth_pass PASSWORD, or remove the block");
             return None;
         };
+
         let mut bytes = password.value.into_bytes();
         if bytes.is_empty() {
             self.findings.warning("missing-value", password.place, "auth_pass is empty".to_owned());

@@ -38,6 +38,7 @@ pub(super) fn finish(cx: &mut Context<'_>, mut d: Draft<'_>, stmt: Stmt<'_>) -> 
         return None;
     };
     d.out.vrid = vrid;
+
     if !d.unicast.peers.is_empty() && d.out.interface.is_none() {
         d.out.interface = interface_of_vips(cx, &d, &title);
     }
@@ -46,6 +47,7 @@ pub(super) fn finish(cx: &mut Context<'_>, mut d: Draft<'_>, stmt: Stmt<'_>) -> 
         cx.block_error("missing-interface", stmt, stmt.place(0), message, "add a line: interface NAME");
         return None;
     }
+
     read_vips(cx, &mut d);
     select_family(cx, &mut d);
     if d.out.addresses.is_empty() && !d.vips.is_empty() && !has_other_work(cx, &d.out) {
@@ -55,6 +57,7 @@ pub(super) fn finish(cx: &mut Context<'_>, mut d: Draft<'_>, stmt: Stmt<'_>) -> 
         cx.block_error("no-address", stmt, d.vips[0].place(0), message, help);
         return None;
     }
+
     require_unicast_peer(cx, &d, &title);
     select_version(cx, &mut d);
     auth_hmac::read(cx, stmt, &mut d);
@@ -63,6 +66,7 @@ pub(super) fn finish(cx: &mut Context<'_>, mut d: Draft<'_>, stmt: Stmt<'_>) -> 
     d.out.accept = d.accept.unwrap_or(At::assumed(true));
     strict_mode::enforce(cx.findings, &mut d.out, d.accept);
     preemption(cx.findings, &mut d.out);
+
     make_vmac(cx, &mut d);
     if !d.unicast.peers.is_empty() || d.unicast.fault_no_peer.value {
         d.out.unicast = Some(d.unicast);
@@ -89,6 +93,7 @@ fn select_family(cx: &mut Context<'_>, d: &mut Draft<'_>) {
     let native = d.native.filter(|_| !only_v4).map(|place| At::new(Family::Inet6, place));
     let family = native.or(vip).or(peer).unwrap_or(At::assumed(Family::Inet));
     d.out.family = family;
+
     let other = match family.value {
         Family::Inet => "IPv4",
         Family::Inet6 => "IPv6",
@@ -106,6 +111,7 @@ fn select_family(cx: &mut Context<'_>, d: &mut Draft<'_>) {
         }
         fits
     });
+
     d.unicast.peers.retain(|p| {
         let fits = Family::of(p.addr.value) == family.value;
         if !fits {
@@ -117,6 +123,7 @@ fn select_family(cx: &mut Context<'_>, d: &mut Draft<'_>) {
         }
         fits
     });
+
     d.out.mcast_group = match d.group {
         Some(group) if Family::of(group.value) == family.value => group,
         _ => At::assumed(match family.value {

@@ -90,6 +90,7 @@ pub(in crate::monitor) fn collect(
             may_divert: divert_suspects::may_divert(service, id.rs, checks, live_weight, keeps_bound_clients),
         });
     }
+
     let vs = service.config();
     let sorry_threshold = if vs.sorry.is_some() { vs.quorum.saturating_sub(*vs.hysteresis) } else { 0 };
     let fails_open = matches!(service.fail_open(), FailOpenEffect::Keeps(_));
