@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Write};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use lvs_core::addr::Prefix;
@@ -10,7 +10,7 @@ use nix::poll::PollFlags;
 use socket2::{Domain, Socket, Type};
 
 use super::faulty_server::wait_for;
-use super::scenario::{FAULT_START, Fault, Scenario, Timeline};
+use super::scenario::{Fault, Scenario, Timeline};
 use crate::SECONDS;
 use crate::tools::traffic::nth;
 
@@ -19,10 +19,6 @@ const ADDRESSES: u32 = 23;
 /// A request without a response after this time has failed. It allows three SYN retransmissions.
 const TIMEOUT: Duration = Duration::from_secs(8);
 const MAX_WAIT: Duration = Duration::from_millis(100);
-/// Spoofed SYNs per real client during a flood.
-const FLOOD_FACTOR: u32 = 10;
-/// The source network of a flood. The real servers have no route to it.
-pub(super) const SPOOFED_NETWORK: &str = "198.19.0.0/24";
 
 /// What the clients of one director experienced.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,8 +32,6 @@ pub struct Impact {
     /// The number of clients that moved to another real server although theirs neither refused connections nor was
     /// drained. `None` for services without sessions.
     pub moved: Option<usize>,
-    /// The time from the start of the fault to the start of the last request that failed.
-    pub failing_for: Duration,
     /// Connections that the health checker opened to the real servers, or tried to.
     pub probes: usize,
 }
@@ -45,7 +39,6 @@ pub struct Impact {
 struct Client {
     socket: Socket,
     address: IpAddr,
-    started: Duration,
     phase: Phase,
     /// When the current phase ends.
     deadline: Duration,
@@ -87,12 +80,7 @@ pub(super) fn run(
             let address = nth(network, 1 + tally.impact.requests % ADDRESSES);
             tally.impact.requests += 1;
             let (socket, phase, deadline) = (connect(address, service)?, Phase::Connecting, now + TIMEOUT);
-            clients.push(Client { socket, address, started: now, phase, deadline, was_served: false });
-            if scenario.fault == Fault::SynFlood && scenario.is_fault_active(now) {
-                (1..=FLOOD_FACTOR).try_for_each(|n| {
-                    connect(Ipv4Addr::new(198, 19, 0, n as u8).into(), service).map(drop)
-                })?;
-            }
+            clients.push(Client { socket, address, phase, deadline, was_served: false });
         }
         let until_next =
             Some(next.saturating_sub(now)).filter(|_| next < scenario.duration && !now.is_zero());
@@ -147,7 +135,6 @@ impl Client {
             tally.impact.broken += 1;
         } else {
             tally.impact.failed += 1;
-            tally.impact.failing_for = tally.impact.failing_for.max(self.started.saturating_sub(FAULT_START));
         }
         false
     }

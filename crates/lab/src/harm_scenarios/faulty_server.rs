@@ -133,10 +133,7 @@ impl Backend {
         if is_check {
             self.check_times[director].push(now);
         }
-        let greets = is_check && self.scenario.check.starts_with("SMTP_CHECK");
-        let response =
-            greets.then(|| Response { due: now + self.slowdown(), text: "220 lab\r\n".to_owned() });
-        self.connections.push(Connection { socket, director, is_check, response });
+        self.connections.push(Connection { socket, director, is_check, response: None });
         Ok(())
     }
 

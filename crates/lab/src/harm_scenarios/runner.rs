@@ -4,12 +4,12 @@ use std::net::SocketAddr;
 use std::thread::{self, Scope};
 use std::time::Duration;
 
-use super::clients::{self, Impact, SPOOFED_NETWORK};
+use super::clients::{self, Impact};
 use super::faulty_server::Backend;
 use super::probe_counter::ProbeCounter;
 use super::scenario::{FAULT_START, Fault, Scenario, Timeline};
 use crate::fixtures::checker_pair_with_clients::{Site, VIP};
-use crate::{Daemon, SECONDS, Signal, pause, wait};
+use crate::{Daemon, SECONDS, pause, wait};
 
 /// The port of the first scenario; the others follow.
 const FIRST_PORT: u16 = 8000;
@@ -73,7 +73,7 @@ pub fn play(scenarios: &[Scenario]) -> Vec<Comparison> {
         run.start_servers(scope);
         let daemons = run.start_directors();
         run.timeline.start();
-        let results = run.play(&daemons);
+        let results = run.play();
         for daemon in &daemons {
             assert!(daemon.running(), "{}", daemon.log());
         }
@@ -99,7 +99,6 @@ impl Run<'_> {
     fn start_directors(&self) -> [Daemon; 2] {
         let config: String = self.scenarios.iter().map(|(port, scenario)| scenario.config(*port)).collect();
         for setup in self.site.setups() {
-            setup.clients.ok(&format!("ip route add local {SPOOFED_NETWORK} dev lo"));
             setup
                 .director
                 .ok("sysctl -qw net.ipv4.vs.expire_nodest_conn=1 net.ipv4.vs.expire_quiescent_template=1");
@@ -113,11 +112,11 @@ impl Run<'_> {
         daemons
     }
 
-    fn play(&self, daemons: &[Daemon; 2]) -> Vec<Comparison> {
+    fn play(&self) -> Vec<Comparison> {
         thread::scope(|scope| {
             let start = |&(port, scenario): &(u16, &Scenario)| {
                 let scenario = *scenario;
-                scope.spawn(move || self.administer(&scenario, port, &daemons[0]));
+                scope.spawn(move || self.administer(&scenario, port));
                 (
                     scenario,
                     [0, 1].map(|director| scope.spawn(move || self.measure(&scenario, port, director))),
@@ -150,24 +149,12 @@ impl Run<'_> {
     }
 
     /// Injects the faults that happen on the directors.
-    fn administer(&self, scenario: &Scenario, port: u16, tcpcheck: &Daemon) {
+    fn administer(&self, scenario: &Scenario, port: u16) {
         let (ours, peer) = (&self.site.ours.director, &self.site.peer.director);
         self.wait_until(FAULT_START);
-        match scenario.fault {
-            Fault::Drain => {
-                ours.ok(&format!("tcpcheck drain 10.0.0.1:{port}"));
-                peer.ok(&format!("ipvsadm -e -t {VIP}:{port} -r 10.0.0.1:{port} -g -w 0"));
-            }
-            Fault::StalledDirector => {
-                let signal = |signal: Signal| {
-                    tcpcheck.signal(signal);
-                    peer.ok(&["sh", "-c", &format!("kill -{} $(cat /run/kc.pid)", signal as i32)]);
-                };
-                signal(Signal::SIGSTOP);
-                pause(scenario.fault_duration);
-                signal(Signal::SIGCONT);
-            }
-            _ => {}
+        if scenario.fault == Fault::Drain {
+            ours.ok(&format!("tcpcheck drain 10.0.0.1:{port}"));
+            peer.ok(&format!("ipvsadm -e -t {VIP}:{port} -r 10.0.0.1:{port} -g -w 0"));
         }
     }
 

@@ -16,7 +16,7 @@ pub(super) const FAULT_START: Duration = Duration::from_secs(4);
 /// One virtual server with its clients and a fault.
 #[derive(Clone, Copy, Debug)]
 pub struct Scenario {
-    /// The row title in the benchmark.
+    /// The title in a failure message.
     pub name: &'static str,
     /// How long new clients arrive.
     pub duration: Duration,
@@ -47,8 +47,6 @@ pub(super) enum Fault {
     /// No server fails, but all reject the health checks of a director that connects six times in 30 s, like
     /// `ufw limit`.
     RateLimit,
-    /// Spoofed SYNs arrive in addition to the client traffic.
-    SynFlood,
     /// The listener is closed; open connections are still served.
     Refusal,
     /// This percentage of the incoming packets is dropped.
@@ -59,8 +57,6 @@ pub(super) enum Fault {
     Slow(Duration),
     /// The administrator drains the server: with `tcpcheck drain`, and with weight 0 under keepalived.
     Drain,
-    /// Both health checkers get no CPU time. This affects all scenarios of the run.
-    StalledDirector,
 }
 
 impl Scenario {
@@ -77,11 +73,6 @@ impl Scenario {
             |(n, weight)| format!("real_server 10.0.0.{n} {port} {{\nweight {weight}\n{}\n}}\n", self.check);
         let servers: String = (1..).zip(self.weights).map(server).collect();
         format!("virtual_server {VIP} {port} {{\nlb_kind DR\nprotocol TCP\n{}\n{servers}}}\n", self.service)
-    }
-
-    /// Returns true if the first server fails permanently.
-    pub fn is_outage(&self) -> bool {
-        matches!(self.fault, Fault::Refusal | Fault::Loss(100)) && self.fault_duration >= self.duration
     }
 
     pub(super) fn is_fault_active(&self, elapsed: Duration) -> bool {
