@@ -23,6 +23,7 @@ mod notify;
 mod passive;
 mod rules;
 mod scale_out;
+mod sysctls;
 mod table;
 
 use std::ffi::OsString;

@@ -16,8 +16,8 @@ use lvs_protocol::tcpcheck::{Client, ClientError, DrainMode, Drained, Request, R
 
 use super::client::{SocketArgs, print_response, real_servers, warn};
 use super::{drain_wait, evacuate};
-use crate::drain::roll_sysctls::{MOVE_REUSED_PORTS, Sysctls, is_off, restore_killed_evacuation};
 use crate::scale_out::by_vip::LocalVips;
+use crate::sysctls::roll::{MOVE_REUSED_PORTS, Sysctls, is_off, restore_killed_evacuation};
 use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
 
 /// This many IPv6 addresses with ports fit into a request of 4096 bytes.

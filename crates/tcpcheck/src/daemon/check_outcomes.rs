@@ -1,5 +1,7 @@
 //! Passes the outcome of each attempt to the monitor, and logs failed (`log_all_failures`) and inconclusive attempts.
 
+pub(super) mod patient_checks;
+
 use lvs_core::conf::findings::report::pluralize;
 use lvs_core::rate_limit::RateLimiter;
 use lvs_core::sys::socket::tcp::{self, Source};

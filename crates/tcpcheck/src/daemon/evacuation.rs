@@ -9,7 +9,7 @@ use lvs_protocol::tcpcheck::{Drained, RequestError};
 
 use super::Daemon;
 use crate::control::drain_request::DrainRequest;
-use crate::drain::roll_sysctls::{has_evacuation, restore_killed_evacuation};
+use crate::sysctls::roll::{has_evacuation, restore_killed_evacuation};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 

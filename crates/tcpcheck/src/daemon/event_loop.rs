@@ -21,7 +21,7 @@ use lvs_core::time::Time;
 use lvs_protocol::options_file::{RunningOptions, Scope};
 use lvs_protocol::plan::KnownFindings;
 
-use super::patient_checks::PatientChecks;
+use super::check_outcomes::patient_checks::PatientChecks;
 use super::rules::checksums::ChecksumPublisher;
 use super::rules::compare_rules_file::RulesFileReader;
 use crate::allowed_scripts::Programs;
@@ -41,9 +41,9 @@ use crate::rules::Rules;
 use crate::scale_out::announce_interface::Announcer;
 use crate::scale_out::by_vip::LocalVips;
 use crate::scale_out::sync_daemon_rules;
+use crate::sysctls::reset_after::ResetSysctl;
 use crate::table::KernelTable;
 use crate::table::debounce::Debounce;
-use crate::table::reset_sysctl::ResetSysctl;
 
 const RUNTIME_EVENTS: u64 = FIRST_CALLER_TOKEN;
 pub(super) const ADDRESSES: u64 = FIRST_CALLER_TOKEN + 1;

@@ -12,7 +12,6 @@ pub(crate) mod dry_run;
 mod evacuation;
 mod event_loop;
 pub(crate) mod local_addresses;
-mod patient_checks;
 pub(crate) mod reload;
 mod rules;
 mod save_and_restore;

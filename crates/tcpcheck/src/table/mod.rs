@@ -12,7 +12,6 @@ mod keep_sh_slots;
 mod quiescent;
 mod read_host_state;
 pub(crate) mod reconcile;
-pub(crate) mod reset_sysctl;
 mod resync;
 pub(crate) mod scheduler_probe;
 pub(crate) mod state_file;

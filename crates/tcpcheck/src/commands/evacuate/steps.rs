@@ -22,9 +22,9 @@ use crate::commands::drain_wait::{
     DrainWait, TableEntries, check_still_drained, read_entries, stays_drained,
 };
 use crate::drain::evacuation::must_leave;
-use crate::drain::roll_sysctls::{MOVE_REUSED_PORTS, Sysctls, is_off};
+use crate::sysctls::reset_after;
+use crate::sysctls::roll::{MOVE_REUSED_PORTS, Sysctls, is_off};
 use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
-use crate::table::reset_sysctl;
 
 /// The sysctl without which the kernel does not update its packet counters.
 const COUNT_PACKETS: &str = "net/ipv4/vs/run_estimation";
@@ -139,7 +139,7 @@ impl<'a> Evacuation<'a> {
     }
 
     fn sample(&self, sysctls: &Sysctls) -> Result<Sample> {
-        let is_sysctl_temporary = sysctls.is_temporary(MOVE_REUSED_PORTS) || reset_sysctl::is_left_over()?;
+        let is_sysctl_temporary = sysctls.is_temporary(MOVE_REUSED_PORTS) || reset_after::is_left_over()?;
         let mut sample = Sample::default();
         for (key, server) in read_entries(&self.entries)? {
             let fate = if self.drops_at_once && self.leaving.contains(&(key, server.endpoint)) {

@@ -1,7 +1,7 @@
 //! `tcpcheck roll`: updates one real server at a time, as a client of the daemon.
 //!
 //! `preconditions` decides when a server may be updated, `steps` drains, updates and resumes it, and `observation` decides whether
-//! it works afterwards. The daemon records which drains belong to a roll, and [`crate::drain::roll_sysctls`] what it has changed on the host.
+//! it works afterwards. The daemon records which drains belong to a roll, and [`crate::sysctls::roll`] what it has changed on the host.
 
 mod observation;
 mod preconditions;

@@ -20,9 +20,9 @@ use super::updated_servers::{UpdatedServers, describe_failure};
 use crate::commands::client::warn;
 use crate::commands::drain::{ServersArgs, restore_sysctls, wait_for_all};
 use crate::commands::drain_wait::open_connections;
-use crate::drain::roll_sysctls::{MOVE_REUSED_PORTS, Sysctls};
 use crate::error::UsageError;
 use crate::scale_out::by_vip::LocalVips;
+use crate::sysctls::roll::{MOVE_REUSED_PORTS, Sysctls};
 use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
 
 /// The pause before each count of the connections. The first lets handshakes finish, which the kernel counts as inactive.

@@ -6,7 +6,7 @@ use lvs_protocol::running_table::CHECKSUMS_INTERVAL;
 
 use crate::daemon::Daemon;
 use crate::daemon::args::WatchArgs;
-use crate::drain::roll_sysctls;
+use crate::sysctls::roll;
 
 /// What the daemon keeps between two publications.
 pub(in crate::daemon) struct ChecksumPublisher {
@@ -27,7 +27,7 @@ impl Daemon {
     pub(in crate::daemon) fn compared_state(&self) -> Option<ComparedState> {
         let (table, drains) = (self.rules.as_ref()?.checksum(), self.monitor.drains());
         // The drain of a failed roll counts, because a failover would send clients to a partly updated server.
-        let is_rolling = !drains.of_rolls().is_empty() && roll_sysctls::is_running();
+        let is_rolling = !drains.of_rolls().is_empty() && roll::is_running();
         let drains = drains.compared(self.config(), is_rolling).to_string();
         Some(ComparedState::new(
             table,

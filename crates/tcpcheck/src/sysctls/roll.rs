@@ -10,7 +10,7 @@ use lvs_core::sys::lock::Lock;
 use lvs_core::sys::sysctl::{self, Key};
 
 use crate::config::run_file;
-use crate::table::reset_sysctl;
+use crate::sysctls::reset_after;
 
 const LOCK_FILE_ENDING: &str = ".roll.lock";
 /// This file exists while the sysctls belong to an evacuation.
@@ -92,7 +92,7 @@ impl Sysctls {
     /// Turns the sysctls off again, unless `--reset-after` now needs one. Returns true if there were any.
     pub(crate) fn restore(&self) -> Result<bool> {
         for key in &self.enabled {
-            if sysctl::read(key)? == Some(1) && !reset_sysctl::hand_over(key)? {
+            if sysctl::read(key)? == Some(1) && !reset_after::hand_over(key)? {
                 sysctl::write(key, 0)?;
             }
         }

@@ -13,7 +13,7 @@ use lvs_core::sys::sysctl::{self, Key};
 use lvs_protocol::sysctl_command::set_permanently;
 
 use crate::config::run_file;
-use crate::drain::roll_sysctls;
+use crate::sysctls::roll;
 
 const NAME: &str = "net.ipv4.vs.expire_nodest_conn";
 
@@ -84,7 +84,7 @@ impl ResetSysctl {
         (self.lock, self.was_off) = (None, false);
         let marker = marker_file()?;
         // A roll relies on the value that it has found. A later call restores the sysctl.
-        if !marker.exists() || is_in_use()? || roll_sysctls::is_running() {
+        if !marker.exists() || is_in_use()? || roll::is_running() {
             return Ok(());
         }
 

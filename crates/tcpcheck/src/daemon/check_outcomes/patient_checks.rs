@@ -11,7 +11,7 @@ use crate::passive::detector;
 
 /// The patient checks in flight.
 #[derive(Default)]
-pub(super) struct PatientChecks {
+pub(in crate::daemon) struct PatientChecks {
     /// Maps each one's number in the engine to the number of its regular check.
     in_flight: BTreeMap<u32, u32>,
 }
@@ -39,7 +39,7 @@ impl PatientChecks {
     /// Cancels the patient checks whose numbers a reload has invalidated. Call it before its `commands` run.
     ///
     /// The others continue, because frequent edits of the table would otherwise keep a hung server.
-    pub(super) fn cancel_outdated(
+    pub(in crate::daemon) fn cancel_outdated(
         &mut self,
         commands: &[EngineCommand],
         monitor: &Monitor,
