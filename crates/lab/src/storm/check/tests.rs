@@ -200,6 +200,8 @@ fn failed_server_outlasts_only_a_drain_that_followed_its_failure() {
     for fails_first in [true, false] {
         let mut case = Case::twins();
         case.set("has.s3=0");
+        // This replaces --reset-after, under which a drained server stays in either case.
+        case.set("fail-open=1");
         case.expected.set_service_up(S2, false);
         if fails_first {
             case.expected.set_service_up(S1, false);
