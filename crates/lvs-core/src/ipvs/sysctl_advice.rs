@@ -14,7 +14,7 @@ pub const NAMES: [&str; 5] =
 
 /// When to turn on `expire_nodest_conn`. Either value harms some clients, and a table does not show which harm is less.
 pub const EXPIRE_NODEST_CONN_RULE: &str =
-    "leave it at 0, except with --quiescent, inhibit_on_failure or UDP without -o";
+    "leave it at 0, except with --reset-after, --quiescent, inhibit_on_failure or UDP without -o";
 
 /// A sysctl with its effect on the clients of a table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
