@@ -46,14 +46,6 @@ const FLAGS_SEEN: &[&str] = &[
     "inet6 2001:db8:7::5/128 scope global nodad \\       valid_lft forever preferred_lft forever",
 ];
 
-/// Returns all cases.
-pub(crate) fn all() -> Vec<Case> {
-    [version_2(), protocol(), addresses_and_tracking(), accept_mode(), daemon_settings()]
-        .into_iter()
-        .flatten()
-        .collect()
-}
-
 /// Returns the VRRPv2 cases, which are slower because intervals are whole seconds.
 pub(crate) fn version_2() -> Vec<Case> {
     vec![
