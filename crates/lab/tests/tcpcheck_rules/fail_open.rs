@@ -63,7 +63,7 @@ fn server_added_in_a_peak_displaces_no_other() {
 
     site.add_spare();
     // The new server ends the peak after 20 s, while the others still have their queues.
-    site.load(100, 25 * SECONDS);
+    site.load(90, 25 * SECONDS);
     for director in &site.directors {
         let table = director.host.ok("ipvsctl -Sn");
         assert_eq!(table.matches(" -w 1").count(), SERVERS.len(), "{table}");
