@@ -1,4 +1,4 @@
-//! Configurations for the interoperability tests. Together they cover every production keyword.
+//! Configurations for the interoperability tests.
 
 use lab::SECONDS;
 
