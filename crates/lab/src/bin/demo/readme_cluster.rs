@@ -81,7 +81,7 @@ fn show_status(sim: &mut Simulation<'_>) {
     let status = sim.console.command(Verbosity::Details, &master, "vrrpd status").stdout;
     sim.console.prompt(Verbosity::Steps, &master, "vrrpd status");
     let comparison = status.lines().skip_while(|line| !line.starts_with("other director"));
-    for line in status.lines().take(2).chain(["  ..."]).chain(comparison) {
+    for line in status.lines().take(1).chain(["  ..."]).chain(comparison.take(1)) {
         sim.console.output(Verbosity::Steps, line);
     }
     // tcpcheck prints a table only on a terminal.
