@@ -84,3 +84,21 @@ fn reload_and_crash(host: &Host) {
         wait(20 * SECONDS, "the cleanup", || !holds(host) && !holds_second());
     }
 }
+
+#[test]
+fn sandbox_lets_tcpcheck_set_only_the_sysctl_of_reset_after() {
+    let host = router("");
+    systemd::prepare(&host);
+    let sandbox = include_str!("../../../../systemd/sandbox/tcpcheck.conf");
+    host.ok("mkdir -p /etc/systemd/system");
+    host.write(
+        "/etc/systemd/system/set@.service",
+        &format!("{sandbox}Type=oneshot\nExecStart=/bin/sh -c 'echo 1 >/proc/sys/net/ipv4/vs/%i'\n"),
+    );
+    let _systemd = systemd::boot(&host, "basic.target");
+    systemd::wait_until_up(&host);
+
+    ok(&host, "systemctl start set@expire_nodest_conn");
+    assert_eq!(ok(&host, "cat /proc/sys/net/ipv4/vs/expire_nodest_conn"), "1\n");
+    assert_ne!(systemd::run(&host, "systemctl start set@sloppy_tcp").status, 0);
+}
