@@ -2,6 +2,42 @@
 //!
 //! In a peak, the health page waits in the same queue as the clients. Removing a busy server then cuts its requests, and
 //! overloads the next one. One passed check does not end the peak, because the server may be new, or have passed by luck.
+//!
+//! Failed servers are kept or restored while their service has no *steady* server: one that is up, and none
+//! of whose retries has timed out for 10 seconds. No rule counts drained servers or those with weight 0.
+//! The modules `steadiness`, `responses` and `patient_checks` collect the facts that the rules use.
+//!
+//! # Which servers are kept
+//! - A server *qualifies* only if it had clients when it failed. Once removed, it returns only if the service
+//!   lost its last steady server within [`QUALIFYING_TIME`] of the first failed attempt. It then stays
+//!   qualified until it is up.
+//! - A *slow* server is kept. Its HTTP or SMTP check connects, but times out.
+//! - A server that has answered with an error since it last passed is kept only while none is up, and more
+//!   than half of the servers have done so. One that drains itself therefore stays out. So does one that has
+//!   never passed a check that another server has passed, such as the replica of a database.
+//! - Three attempts in a row without a connection remove a kept server, as does a failed `--via vip` probe
+//!   that is not ignored.
+//! - The last server stays as without the option if these rules keep none, or if it went down with an error
+//!   while it had all clients.
+//!
+//! # When a peak begins and ends
+//! - A peak begins when a slow server is kept. One steady server of any weight, such as a canary, prevents
+//!   that, but does not end a peak.
+//! - A peak ends when one server has been up, with clients, for 20 seconds, or half of the servers for
+//!   10 seconds. A retry that times out restarts that time, but a failed attempt whose retry passes does not.
+//!   Hung servers therefore stay for as long as retries of all other servers keep timing out.
+//! - That half ignores the servers that are unreachable, answer with an error, or do not qualify.
+//! - A peak goes on while no server is reachable, because full backlogs look the same.
+//! - When a single server ends the peak, each slow server stays until it misses a *patient check*, is up, or
+//!   half of the servers have recovered. A patient check is an extra attempt whose timeout is 8 seconds, or
+//!   `--timeout` if that is longer.
+//!
+//! # Effects
+//! - A kept server is down for the status, the metrics, a roll and `vrrpd --follow-checks`. It finishes its
+//!   connections after a drain, and needs no slow start when it is up again.
+//! - A director that has lost a service's quorum in a peak keeps its low priority until the peak has ended.
+//!   A roll restores the priority, but a plain drain does not.
+//! - A restart keeps the kept servers, and restores no others.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
