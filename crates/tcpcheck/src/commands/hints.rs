@@ -37,8 +37,9 @@ const DRAIN_SYNONYMS: &[&str] = &[
     "offline",
     "down",
 ];
+const STATUS_SYNONYMS: &[&str] = &["list", "ls", "show"];
 
-/// Returns the usage error for a command line whose first argument is a synonym of `drain` or `resume`.
+/// Returns the usage error for a command line whose first argument is a synonym of a subcommand.
 pub(crate) fn for_synonym(args: &[OsString]) -> Option<String> {
     let typed = args.get(1)?.to_str().filter(|word| word.starts_with(char::is_alphabetic))?;
     let word = typed.to_ascii_lowercase().replace(['-', '_'], "");
@@ -50,11 +51,16 @@ pub(crate) fn for_synonym(args: &[OsString]) -> Option<String> {
         "disable" | "stop" if names_server => "drain",
         word if RESUME_SYNONYMS.contains(&word) || is_misspelled_undrain(word) => "resume",
         word if DRAIN_SYNONYMS.contains(&word) => "drain",
+        word if STATUS_SYNONYMS.contains(&word) => "status",
         _ => return None,
     };
-    let effect =
-        if subcommand == "resume" { "puts a drained server back into" } else { "takes a server out of" };
-    Some(format!("unknown subcommand '{typed}'; did you mean '{subcommand}'? It {effect} service"))
+
+    let effect = match subcommand {
+        "resume" => "puts a drained server back into service",
+        "drain" => "takes a server out of service",
+        _ => "lists the servers and their health",
+    };
+    Some(format!("unknown subcommand '{typed}'; did you mean '{subcommand}'? It {effect}"))
 }
 
 /// Returns the usage error for a command line that begins with an option of the daemon, but lacks `watch`.
@@ -127,6 +133,7 @@ mod tests {
         for (words, subcommand) in [
             ("undrain un-drain UNDRAIN undrai udrain uncordon enable start ready up", "resume"),
             ("disable stop pause cordon maint down", "drain"),
+            ("list ls show", "status"),
         ] {
             for word in words.split(' ') {
                 let hint = hint(&format!("{word} 192.0.2.21:80")).unwrap_or_default();

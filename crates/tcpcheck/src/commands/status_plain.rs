@@ -107,7 +107,7 @@ fn line(out: &mut String, s: &Server) {
         let _ = write!(out, "  suspected: {why}");
     }
     if let Some(outage) = s.died.as_ref().filter(|_| s.up) {
-        let _ = write!(out, "  died {} ago: {}", span(outage.since), outage.reason);
+        let _ = write!(out, "  last failed {} ago: {}", span(outage.since), outage.reason);
     }
     let _ = writeln!(out);
 }

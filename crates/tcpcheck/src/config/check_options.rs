@@ -27,7 +27,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args, serde::Serialize, serde::Deserialize)]
 #[serde(default)]
 pub(crate) struct CheckOptions {
-    /// With rule lines or JSON: check each server of a service (VIP:PORT or fwmark:N) with this request, such as
+    /// With --rules: check each server of a service (VIP:PORT or fwmark:N) with this request, such as
     /// VIP:443=https://NAME/healthz or VIP:3306=http://:9200/. Without SERVICE, the target's VIP and port select it
     /// (repeatable) [default: a TCP connection]
     #[arg(long = "check", value_name = "[SERVICE=]TARGET")]
@@ -41,19 +41,19 @@ pub(crate) struct CheckOptions {
     #[arg(long = "check-status", value_name = "LIST", requires = "targets", value_parser = status_list)]
     #[serde(skip_serializing_if = "Option::is_none")]
     statuses: Option<String>,
-    /// With rule lines or JSON: the time between two checks of a server [default: 6s]
+    /// With --rules: the time between two checks of a server [default: 6s]
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
     interval: Option<Duration>,
-    /// With rule lines or JSON: the timeout of each attempt [default: 3s]
+    /// With --rules: the timeout of each attempt [default: 3s]
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
     timeout: Option<Duration>,
-    /// With rule lines or JSON: the retries, a second apart, before a server is down [default: 2]
+    /// With --rules: the retries, a second apart, before a server is down [default: 2]
     #[arg(long, value_name = "N")]
     retries: Option<u32>,
     /// Check a real server at its own address (rip), or also verify that it accepts the VIP (vip)
     #[arg(long, value_enum, default_value_t = Via::Rip)]
     pub via: Via,
-    /// With rule lines or JSON: give a failed server weight 0 instead of removing it, so that it keeps its connections
+    /// With --rules: give a failed server weight 0 instead of removing it, so that it keeps its connections
     /// (TCP services without persistence)
     #[arg(long, hide_short_help = true)]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -506,6 +506,7 @@ mod tests {
             ("--check 10.0.0.9=http://", "'10.0.0.9' is not a service"),
             ("--check fwmark:0=http://", "'fwmark:0' is not a service"),
             ("--check 10.0.0.9:80/icmp=http://", "is not a service"),
+            ("--check /healthz", "write a URL, such as https://VIP/healthz"),
             ("--check 10.0.0.9:80=", "is not HOST:PORT"),
             ("--check 10.0.0.9:80=http://a\r\nb/", "is not a host"),
             ("--check 10.0.0.9:80 --check-status 200,", "'' is not a status"),

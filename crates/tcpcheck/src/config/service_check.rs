@@ -30,6 +30,8 @@ enum Selector {
 impl ServiceCheck {
     /// Parses `SERVICE=TARGET`, or a target whose host is the VIP.
     pub(super) fn parse(text: &str) -> anyhow::Result<Self> {
+        ensure!(!text.starts_with('/'), "--check {text}: write a URL, such as https://VIP{text}");
+
         let Some((service, target)) = split_off_service(text) else {
             let target = Target::parse(text)?;
             let hint = || format!("--check {text}: name the service too, as in --check VIP:PORT={text}");

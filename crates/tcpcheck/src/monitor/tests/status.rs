@@ -35,7 +35,7 @@ fn status_shows_last_outage_of_recovered_server() {
     let status = snapshot(&b.monitor, 0, 0, true, now);
     let death = status.services[0].servers[1].died.clone().unwrap();
     assert_eq!((death.since, death.reason.as_str()), (62.0, "connection refused"));
-    assert!(render(&status).contains("died 1m ago: connection refused"), "{}", render(&status));
+    assert!(render(&status).contains("last failed 1m ago: connection refused"), "{}", render(&status));
     assert_eq!(status.services[0].servers[0].died, None);
 }
 
