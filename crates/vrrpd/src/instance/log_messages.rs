@@ -23,7 +23,7 @@ pub(crate) fn entered(instance: &Instance, transition: &Transition) {
             log::warn!("{name}: {}{group}: taking no part in the election", instance.failures());
         }
         (State::Leaving, _) => {
-            log::info!("{name}: {why}: priority 0 sent, the addresses stay until a successor is heard");
+            log::info!("{name}: {why}: priority 0 sent, the addresses stay until another router advertises");
         }
         (State::Backup, _) => log::info!("{name}: {why}: backup with priority {priority}"),
         (State::Released, _) => log::info!("{name}: {why}: released"),
