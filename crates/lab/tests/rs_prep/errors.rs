@@ -23,7 +23,7 @@ fn invalid_input_is_reported_and_changes_nothing() {
         ("up ::ffff:10.0.0.1", 2, "an IPv4-mapped (write the IPv4 one) address cannot be a VIP"),
         ("up 192.168.15.255", 1, "it is the broadcast address of 192.168.15.102/21 on ens192"),
         ("up 192.168.15.102", 1, "it is on ens192"),
-        ("down", 2, "no VIP was given"),
+        ("down", 2, "specify a VIP or --all"),
         ("frobnicate", 2, "unrecognized subcommand"),
         ("probe 192.168.15.111 --dev nope", 1, "there is no interface nope"),
         ("probe 192.168.15.111 --dev lo", 1, "not an Ethernet interface"),

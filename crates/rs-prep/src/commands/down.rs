@@ -8,7 +8,7 @@ use lvs_core::sys::sysctl;
 use super::persist_option::{self, BootFiles};
 use super::vip_args::VipArgs;
 use crate::cluster::vip::Vip;
-use crate::error::SUCCESS;
+use crate::error::{SUCCESS, UsageError};
 use crate::host::kernel::Kernel;
 use crate::host::{HostState, run_steps};
 use crate::observe::persisted::Persisted;
@@ -46,6 +46,9 @@ pub(crate) fn down(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     let host = kernel.read()?;
     let vips = match args.all {
         true => saved.vips.clone(),
+        false if args.which.vips.is_empty() && args.which.file().is_none() => {
+            return Err(UsageError("no VIP was given; specify a VIP or --all".to_owned()).into());
+        }
         false => args.which.resolve(|| Ok(host.clone()), Vip::direct, |_, _| Ok(()))?,
     };
 

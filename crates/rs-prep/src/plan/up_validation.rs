@@ -118,8 +118,8 @@ fn conflict(host: &HostState, vip: Vip, held: &Address, options: &UpOptions) -> 
             "{vip}: it is on {device}, and a VIP is held once: to move it to {wanted}, rs-prep down {vip} first"
         ));
     }
-    let what = difference(held, options)?;
-    Some(format!("{vip}: it is on {device} already, with {what}; to change that, rs-prep down {vip} first"))
+    let (what, option) = difference(held, options)?;
+    Some(format!("{vip}: it is on {device} already, with {what}; omit {option} to keep it"))
 }
 
 /// Returns the broadcast address of an IPv4 subnet. /31 (RFC 3021) and /32 have none.
@@ -132,11 +132,14 @@ fn broadcast(prefix: Prefix) -> Option<IpAddr> {
     }
 }
 
-/// Describes the label or scope of `held` if it differs from the requested one.
-fn difference(held: &Address, options: &UpOptions) -> Option<String> {
+/// Describes the label or scope of `held` if it differs from the requested one, and names its option.
+fn difference(held: &Address, options: &UpOptions) -> Option<(String, &'static str)> {
+    if options.label.as_ref().is_some_and(|label| *label != held.label) {
+        return Some((format!("the label {}", held.label), "--label"));
+    }
+
     let scope = if held.host_scope { "scope host" } else { "scope global" };
-    let other_label = options.label.as_ref().is_some_and(|label| *label != held.label);
     let requested = options.host_scope.filter(|_| held.prefix.addr.is_ipv4());
     let other_scope = requested.is_some_and(|host_scope| host_scope != held.host_scope);
-    other_label.then(|| format!("the label {}", held.label)).or_else(|| other_scope.then(|| scope.to_owned()))
+    other_scope.then(|| (scope.to_owned(), "--scope"))
 }

@@ -144,9 +144,9 @@ fn different_label_or_scope_is_rejected() {
     let scope = |host| UpOptions { host_scope: Some(host), ..UpOptions::default() };
     for (options, reason) in [
         (label("lo:0"), None),
-        (label("lo:4"), Some("with the label lo:0")),
+        (label("lo:4"), Some("with the label lo:0; omit --label")),
         (scope(false), None),
-        (scope(true), Some("with scope global")),
+        (scope(true), Some("with scope global; omit --scope")),
     ] {
         let error = up(&held, &[vip("10.0.0.1")], &options).err().map(|error| error.to_string());
         assert_eq!(error.is_some(), reason.is_some(), "{error:?}");
