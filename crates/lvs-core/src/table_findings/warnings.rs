@@ -257,7 +257,8 @@ impl Warnings<'_> {
             "a connection that is idle for {idle} s hangs, although persistence lasts {persistence} s"
         );
         let help = format!(
-            "raise the TCP timeout of IPVS (ipvsctl --set {persistence} 0 0), or send TCP keepalives more often than every {idle} s"
+            "raise the TCP timeout of IPVS (ipvsctl --set {persistence} 0 0; a reboot undoes this, see \
+             doc/balancing.md), or send TCP keepalives more often than every {idle} s"
         );
         self.add(Severity::Warning, "persistence-timeout", key, None, &text, &help);
     }

@@ -28,6 +28,8 @@ fn persistence_longer_than_tcp_timeout_is_reported() {
     assert_eq!(codes(&rules(udp)), [], "the TCP timeout does not apply to UDP");
     let mark = "-A -f 3 -s rr -p 3600\n-a -f 3 -r 192.168.15.109\n";
     assert_eq!(codes(&rules(mark)), [("persistence-timeout", 1)]);
+    let help = warnings(&rules(mark), &connected())[0].help.clone().unwrap();
+    assert!(help.contains("a reboot undoes this"), "{help}");
     let longer = Host { timeouts: Some(Timeouts { tcp: 3600, tcp_fin: 0, udp: 0 }), ..connected() };
     assert_eq!(warnings(&rules(&VALID.replace("-s rr", "-s rr -p 3600")), &longer), []);
 }
