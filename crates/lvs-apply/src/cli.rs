@@ -55,13 +55,25 @@ enum Command {
 
 /// Runs the command and returns its exit status.
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
-    ExitCode::from(match parse::<Cli>(TOOL, args.into_iter().collect::<Vec<_>>()) {
+    let args: Vec<OsString> = args.into_iter().collect();
+    if names_file(&args) {
+        print_error(TOOL, "this command takes no file; it reads those of this host, which --help lists");
+        return ExitCode::from(2);
+    }
+
+    ExitCode::from(match parse::<Cli>(TOOL, args) {
         Ok(cli) => run(&cli).unwrap_or_else(|error| {
             print_error(TOOL, error);
             1
         }),
         Err(status) => status,
     })
+}
+
+/// Returns true if the command line is invalid and contains a path, which the parser takes for a subcommand.
+fn names_file(args: &[OsString]) -> bool {
+    let has_path = args.iter().skip(1).any(|arg| arg.to_string_lossy().contains('/'));
+    has_path && Cli::try_parse_from(args).is_err_and(|error| error.use_stderr())
 }
 
 fn run(cli: &Cli) -> io::Result<u8> {
@@ -90,6 +102,19 @@ mod tests {
     use lvs_core::runtime::cli::{bad_examples, missing_in_manual};
 
     use super::*;
+
+    #[test]
+    fn file_argument_is_recognized() {
+        for (line, expected) in [
+            ("lvs-apply /etc/lvs/rules", true),
+            ("lvs-apply --strict ./rules", true),
+            ("lvs-apply --help /etc/lvs/rules", false),
+            ("/usr/sbin/lvs-apply --strikt", false),
+        ] {
+            let args: Vec<_> = line.split(' ').map(OsString::from).collect();
+            assert_eq!(names_file(&args), expected, "{line}");
+        }
+    }
 
     #[test]
     fn examples_parse_and_the_manual_names_every_option() {
