@@ -11,6 +11,7 @@ use lvs_core::ipvs::table::Protocol;
 use lvs_core::runtime::firewall::{Action, Translation};
 use lvs_core::shell::word;
 use lvs_protocol::doctor::Service;
+use lvs_protocol::options_file::Daemon;
 use lvs_protocol::rs_prep::PortState;
 use lvs_protocol::sysctl_command::set_permanently;
 use lvs_protocol::vrrpd::State;
@@ -231,6 +232,9 @@ impl<'a> VirtualService<'a> {
                 Code::UdpInhibit => {
                     ("it remains in the table at weight 0".to_owned(), self.removal(server, found))
                 }
+                Code::ExpireNodestConn if entry.state != "UDP" => {
+                    (format!("net.ipv4.vs.{code} is 0"), self.connection_reset())
+                }
                 _ => (format!("net.ipv4.vs.{code} is 0"), set_permanently(&format!("net.ipv4.vs.{code}"), 1)),
             };
             let mut cause =
@@ -294,6 +298,15 @@ impl<'a> VirtualService<'a> {
     fn is_recent(&self, entry: &Entry) -> bool {
         let timeouts = self.evidence.ipvs.timeouts();
         entry.expires + MAX_ABANDONED_AGE >= if entry.state == "UDP" { timeouts.udp } else { timeouts.tcp }
+    }
+
+    /// Returns the fix for TCP connections that hang. The sysctl alone would also reset them in a short outage.
+    fn connection_reset(&self) -> String {
+        if self.evidence.config.has_rules {
+            return fixes::edit_options(self.evidence, Daemon::Tcpcheck, "add --reset-after 30s");
+        }
+        let expire = set_permanently("net.ipv4.vs.expire_nodest_conn", 1);
+        format!("{expire}  # only with inhibit_on_failure or --quiescent")
     }
 
     /// Returns the fix that takes a server of weight 0 out of a UDP service.

@@ -427,6 +427,18 @@ fn connection_that_has_just_lost_its_server_is_a_problem() {
 }
 
 #[test]
+fn fix_for_hanging_connections_suits_the_configuration() {
+    for (has_rules, advice) in [(true, "add --reset-after"), (false, "only with inhibit_on_failure")] {
+        let mut evidence = balancer("tcp", &[("9.9.9.9:1000", "ESTABLISHED", 890)]);
+        evidence.ipvs.connections.edit()[0].server = "10.1.0.3:80".parse().unwrap();
+        evidence.config.has_rules = has_rules;
+
+        let problems = diagnose(&evidence, HOUR).problems;
+        assert!(problems.iter().any(|problem| problem.fix.contains(advice)), "{problems:?}");
+    }
+}
+
+#[test]
 fn vip_must_not_widen_the_network() {
     for (vip, expected) in [("10.0.0.1/8", &["vip-mask"][..]), ("10.0.0.1/24", &[]), ("10.0.0.1/32", &[])] {
         let mut evidence = master("", &["0.0.0.0:80"]);
