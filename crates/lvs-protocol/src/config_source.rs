@@ -14,7 +14,7 @@ use serde::Deserialize;
 
 use crate::daemon_units::password::is_password_option;
 use crate::daemon_units::unit::Daemon;
-use crate::daemon_units::variable::{Variable, value_in};
+use crate::daemon_units::variable::{Variable, value_in, words};
 use crate::running_table::Store;
 
 /// The file that `ipvsctl save` writes by default.
@@ -73,6 +73,19 @@ pub fn rules_without_keepalived_conf() -> Option<String> {
         return Some(running.file);
     }
     Path::new(DEFAULT_RULES_FILE).is_file().then(|| DEFAULT_RULES_FILE.to_owned())
+}
+
+/// Returns the advice for a command that cannot read `file`, if that is the default and this host has no other
+/// configuration either.
+pub fn no_director_hint(file: &str) -> Option<&'static str> {
+    let is_unconfigured = file == DEFAULT_PATH
+        && lacks_keepalived_conf()
+        && rules_without_keepalived_conf().is_none()
+        && words(Daemon::Vrrpd).is_empty()
+        && words(Daemon::Tcpcheck).is_empty();
+    is_unconfigured.then_some(
+        "this host is not configured as a director; write /etc/default/lvs-tools or a keepalived.conf, see lvs-apply(8)",
+    )
 }
 
 /// Returns the command that starts `daemon` with the files that this host has. If that command has a password, this is

@@ -13,6 +13,7 @@ use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::sys::resolver::System;
 use lvs_core::table_file::{InputFormat, detect_format, locate};
 use lvs_core::table_findings::{Host, Located, warnings};
+use lvs_protocol::config_source::no_director_hint;
 
 use crate::error::Failure;
 use crate::formats::{self, FileArg, unrecognized_format};
@@ -55,7 +56,12 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         }
         Err(error) => report::run(name, Err(error.to_string()), format, accepted.is_some()),
     };
-    written(print_findings(&report.text)).map(|()| report.status)
+
+    written(print_findings(&report.text))?;
+    if let (report::Format::Text, Some(hint)) = (format, no_director_hint(file)) {
+        print_error("ipvsctl", hint);
+    }
+    Ok(report.status)
 }
 
 /// Returns true if a file has only comments and blank lines, which is a valid empty list of rules.

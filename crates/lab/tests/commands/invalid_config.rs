@@ -4,6 +4,16 @@ use lab::fixtures::tcpcheck_director::two_servers;
 use lab::fixtures::vrrp_routers::{file, router};
 
 #[test]
+fn new_host_is_reported_as_not_configured() {
+    let host = router("");
+    for command in ["vrrpd check", "tcpcheck check", "ipvsctl check", "tcpcheck watch"] {
+        let output = host.run(command);
+        assert_eq!(output.status, 2, "{output}");
+        assert!(output.stderr.contains("not configured as a director"), "{output}");
+    }
+}
+
+#[test]
 fn empty_config_fails_and_invalid_instance_does_not_hide_services() {
     let host = router("");
     for command in ["vrrpd check", "tcpcheck check", "ipvsctl check"] {

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
-use lvs_core::conf::findings::report::{has_unaccepted_warning, report, run_for};
+use lvs_core::conf::findings::report::{Format, has_unaccepted_warning, report, run_for};
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Diag, RegexValidator, Severity};
 use lvs_core::runtime::cli::{BraceTolerance, CheckArgs, ConfigId, ReportArgs};
@@ -19,6 +19,7 @@ use super::next_start::{
 };
 use super::private_includes::validate_readable_part;
 use super::validate::{Accepted, DaemonOptions, Problem};
+use crate::config_source::no_director_hint;
 use crate::daemon_units::unit::{self, Daemon, ENVIRONMENT_FILES, PATH};
 use crate::daemon_units::variable::{MAX_FILE_BYTES, Variable, value, value_in, words_in};
 
@@ -96,7 +97,14 @@ impl CheckCommand {
                 if !notes.is_empty() {
                     self.print(PATH, &notes, "");
                 }
-                self.config.run(T::DAEMON.tool(), regex)
+
+                let status = self.config.run(T::DAEMON.tool(), regex);
+                if let (Format::Text, Some(hint)) =
+                    (self.report.format(), no_director_hint(default_config(T::DAEMON)))
+                {
+                    print_error(T::DAEMON.name(), hint);
+                }
+                status
             }
             Some(_) => self.config.run(T::DAEMON.tool(), regex),
         }

@@ -7,6 +7,7 @@ use lvs_core::conf::{Config, Diag, Parsed, Place, Severity};
 use lvs_core::desired;
 use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::runtime::config;
+use lvs_protocol::config_source::no_director_hint;
 use lvs_protocol::kubernetes;
 
 use crate::checks::http;
@@ -19,7 +20,10 @@ use crate::config::{build_checks, via_vip};
 /// the whole configuration.
 pub(crate) fn load(path: &str, at_start: bool, braces: &BraceTolerance) -> anyhow::Result<Parsed> {
     let read = config::load_as(braces.compatibility(), path, Tool::Tcpcheck, Some(http::validate_regex));
-    let mut parsed = read.map_err(|why| anyhow!("{path}: {why}"))?;
+    let mut parsed = read.map_err(|why| match no_director_hint(path) {
+        Some(hint) if at_start => anyhow!("{path}: {why}\nhelp: {hint}"),
+        _ => anyhow!("{path}: {why}"),
+    })?;
     braces.apply(&parsed.config, &mut parsed.findings);
     let nothing = parsed.config.virtual_servers.is_empty();
     let stops = |d: &&Diag| d.stops(Tool::Tcpcheck, at_start && !nothing);
