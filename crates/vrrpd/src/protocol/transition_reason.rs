@@ -100,7 +100,7 @@ impl fmt::Display for Cause {
             Self::Resumed => f.write_str("resumed by the administrator"),
             Self::Stopping => f.write_str("asked to stop"),
             Self::HandedOver { to: Some(to) } => write!(f, "{to} is master now"),
-            Self::HandedOver { to: None } => f.write_str("no router took over"),
+            Self::HandedOver { to: None } => f.write_str("nobody took over in time"),
         }
     }
 }
