@@ -149,6 +149,17 @@ fn sticky_clients_of_another_drained_server_prevent_it() {
 }
 
 #[test]
+fn scheduler_without_a_fallback_prevents_it() {
+    let site = Site::new(("-s dh", "-g"));
+    expect_exit(&site.director.spawn(&format!("{EVACUATE} 1m")), 1, &["scheduler dh", "--now"]);
+    assert_eq!(site.drained_count(), 0);
+
+    site.director.ok("tcpcheck drain 10.0.0.1 --now");
+    site.director.ok(&format!("{EVACUATE} 1m"));
+    assert!(!has_first_server(&site));
+}
+
+#[test]
 fn last_working_server_is_never_evacuated() {
     let site = Site::new(ROUND_ROBIN);
     let _open = site.idle_connections();

@@ -16,6 +16,21 @@ pub(super) enum Refusal {
         "{0} has weight 0 in {1}, so its sticky clients would move too; put it back into service, or evacuate both in one command"
     )]
     MovesOthers(Endpoint, ServiceKey),
+    #[error(
+        "{1} has the scheduler dh, which would refuse the clients of {0} during the wait; change the scheduler, or use 'tcpcheck drain --now'"
+    )]
+    NoFallback(Endpoint, ServiceKey),
+}
+
+/// Fails if the kernel has one of the entries in a service that cannot send its clients to another server.
+pub(super) fn check_schedulers(table: &Table, entries: &TableEntries) -> Result<(), Refusal> {
+    for (key, endpoint) in entries {
+        let Some(found) = table.services.get(key) else { continue };
+        if found.service.scheduler == "dh" && found.servers.contains_key(endpoint) {
+            return Err(Refusal::NoFallback(*endpoint, *key));
+        }
+    }
+    Ok(())
 }
 
 /// Fails if a service without its quorum has one of the servers in the table and up, even if it is drained.

@@ -13,7 +13,7 @@ use lvs_core::text::pluralize;
 use lvs_protocol::tcpcheck::{Client, Request};
 
 use super::end_conditions::{Fate, Sample, Traffic, drops_connections_at_once};
-use super::preconditions::{check_other_servers, check_quorum, persistent_entries};
+use super::preconditions::{check_other_servers, check_quorum, check_schedulers, persistent_entries};
 use crate::commands::client::print_response;
 use crate::commands::drain::{
     MAX_SERVERS_PER_REQUEST, ServersArgs, entries, restore_sysctls, warn_on_backup,
@@ -97,6 +97,7 @@ impl<'a> Evacuation<'a> {
             let others = read_entries(&(&persistent - &self.entries))?;
             check_other_servers(&others).context("nothing is changed")?;
         }
+        check_schedulers(&self.table, &self.entries).context("nothing is changed")?;
         check_quorum(&self.daemon.status()?, &self.args.servers).context("nothing is changed")?;
 
         print_response(&self.daemon.send(&Request::BeginEvacuation(self.args.servers.clone()))?);
