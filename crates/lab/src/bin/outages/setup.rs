@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use clap::ValueEnum;
 use lab::fixtures::example_cluster::{Director, FILE, Side};
 use lab::fixtures::keep_alive_site::SERVERS;
-use lab::fixtures::readme_setup::{FAST_FAILOVER_SYSCTLS, Variant};
+use lab::fixtures::readme_setup::{FAST_FAILOVER_SYSCTLS, RESET_SYSCTL, Variant, with_inhibit_on_failure};
 use lab::{Host, bin};
 use lvs_core::conf::{Config, Env, NoFiles, parse};
 
@@ -19,6 +19,14 @@ pub(crate) enum Program {
     DropIn,
     /// The original keepalived
     Keepalived,
+    /// The same with `inhibit_on_failure` and `expire_nodest_conn=1`
+    TunedKeepalived,
+}
+
+impl Program {
+    pub(crate) fn is_ours(self) -> bool {
+        matches!(self, Self::Daemons | Self::DropIn)
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,8 +70,10 @@ impl Setup {
 
     pub(crate) fn default_programs(&self) -> &'static [Program] {
         match self.variant {
-            Some(_) => &[Program::Daemons, Program::Keepalived],
-            None => Program::value_variants(),
+            // The fast recipe includes the tuning.
+            Some(Variant::FastFailover) => &[Program::Daemons, Program::Keepalived],
+            Some(_) => &[Program::Daemons, Program::Keepalived, Program::TunedKeepalived],
+            None => &[Program::Daemons, Program::DropIn, Program::Keepalived],
         }
     }
 
@@ -74,15 +84,21 @@ impl Setup {
         if let (Some(variant), Program::Daemons) = (self.variant, program) {
             return variant.start_director(host);
         }
+
         let mut text = self.text.clone();
         if self.variant.is_none() && role == Role::Backup {
             text = text.replace("priority 100", "priority 90").replace("state MASTER", "state BACKUP");
         }
+        if program == Program::TunedKeepalived {
+            host.ok(&["sysctl", "-w", RESET_SYSCTL]);
+            text = with_inhibit_on_failure(&text);
+        }
         host.ok("mkdir -p /etc/keepalived");
         host.write(FILE, &text);
+
         let mut director = match program {
             Program::Daemons => Director::on(host, Side::Ours),
-            Program::Keepalived => Director::on(host, Side::Peer),
+            Program::Keepalived | Program::TunedKeepalived => Director::on(host, Side::Peer),
             Program::DropIn => {
                 host.ok(&format!("ln -s {} {DROP_IN}", bin("vrrpd").display()));
                 Director::with_commands(host, vec![("keepalived", format!("{DROP_IN} -n -l -G"))])

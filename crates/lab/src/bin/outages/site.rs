@@ -9,7 +9,7 @@ use clap::ValueEnum;
 use lab::fixtures::example_cluster::Director;
 use lab::fixtures::keep_alive_site::{KeepAliveSite, SERVERS, Sources};
 use lab::tools::keep_alive_clients::{Clients, MAX_LATENCY, Usage};
-use lab::{Host, SECONDS, pause};
+use lab::{Host, SECONDS, Signal, pause};
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
 use socket2::{Domain, Protocol, Socket, Type};
@@ -28,6 +28,8 @@ pub(crate) enum Fault {
     MasterStops,
     ServerCrashes,
     ServerVanishes,
+    /// The application stops responding, while its kernel still accepts connections
+    ServerHangs,
     /// The server is evacuated, and then stopped
     ServerEvacuated,
 }
@@ -62,14 +64,16 @@ impl ClientKind {
     /// Returns true if this combination has a row in the results.
     pub(crate) fn is_measured(self, setup: &Setup, program: Program, fault: Fault) -> bool {
         match self {
+            // The tuning concerns only real servers.
+            _ if fault.is_failover() && program == Program::TunedKeepalived => false,
             // Busy clients notice a lost connection.
             _ if fault.is_failover() => self == Self::Busy,
             // A single address would reach only one server.
             Self::Proxy | Self::Pool if setup.is_persistent() => false,
-            _ if fault == Fault::ServerEvacuated => self == Self::Proxy && program != Program::Keepalived,
+            _ if fault == Fault::ServerEvacuated => self == Self::Proxy && program.is_ours(),
             Self::Busy => false,
             // keepalived does not observe the traffic, so keep-alive clients have the same result.
-            Self::Closing => program != Program::Keepalived,
+            Self::Closing => program.is_ours(),
             Self::KeepAlive | Self::Proxy | Self::Pool => true,
         }
     }
@@ -127,6 +131,7 @@ impl<'a> Site<'a> {
             Fault::MasterStops => drop(self.master.stop()),
             Fault::ServerCrashes => self.network.servers[0].application.kill(),
             Fault::ServerVanishes => self.network.servers[0].host.unplug(),
+            Fault::ServerHangs => self.network.servers[0].application.signal(Signal::SIGSTOP),
             Fault::ServerEvacuated => {
                 let drain = format!("tcpcheck drain 192.168.15.{} --evacuate --wait 10m", SERVERS[0]);
                 let output = self.master.host.run_for(&drain, MAX_OUTAGE);
