@@ -27,7 +27,7 @@ const _: () = { use lvs_core::ipvs::plan::{AddOrder, Daemon, DaemonRole, Op, Sco
 const _: () = { use lvs_core::ipvs::proc_ip_vs::{Line, Name, PATH, lasting, parse, stable_fields}; };
 const _: () = { use lvs_core::ipvs::scheduler::{ALL, DEFAULT, FLAGS, GENERAL, Hashing, Scheduler}; };
 const _: () = { use lvs_core::ipvs::settings::{EXPIRE_NODEST_CONN_RULE, NAMES, Setting, depends_on_servers, evaluate, judge, looks_at_servers}; };
-const _: () = { use lvs_core::ipvs::sync::{FTP, FTP_MARK, GROUP, Notice, PORT, Packer, Refresh, Servers, record, records}; };
+const _: () = { use lvs_core::ipvs::sync::{FTP, FTP_MARK, GROUP, INVALID_PORT, Notice, PORT, Packer, Refresh, Servers, record, records, tcp_state}; };
 const _: () = { use lvs_core::ipvs::sysctl_advice::{EXPIRE_NODEST_CONN_RULE, NAMES, Setting, depends_on_servers, evaluate, judge, looks_at_servers}; };
 const _: () = { use lvs_core::ipvs::table::{ENGINES, Forward, LONGEST_NAME, MAX_NAME_BYTES, Protocol, SCHEDULERS, Server, Service, ServiceEntry, ServiceFlags, ServiceKey, Table, Tunnel, TunnelChecksum}; };
 const _: () = { use lvs_core::ipvs::uapi::{FAMILY, VERSION, cmd, daemon, dest, info, stats, svc, top}; };
@@ -41,7 +41,7 @@ const _: () = { use lvs_core::ipvs::uapi::top::{DAEMON, DEST, SERVICE, TIMEOUT_T
 const _: () = { use lvs_core::ipvs::wire::{decode, encode, sync, uapi}; };
 const _: () = { use lvs_core::ipvs::wire::decode::{daemon, info, server, service, timeouts}; };
 const _: () = { use lvs_core::ipvs::wire::encode::{command, key, op}; };
-const _: () = { use lvs_core::ipvs::wire::sync::{FTP, FTP_MARK, GROUP, Notice, PORT, Packer, Refresh, Servers, record, records}; };
+const _: () = { use lvs_core::ipvs::wire::sync::{FTP, FTP_MARK, GROUP, INVALID_PORT, Notice, PORT, Packer, Refresh, Servers, record, records, tcp_state}; };
 const _: () = { use lvs_core::ipvs::wire::uapi::{FAMILY, VERSION, cmd, daemon, dest, info, stats, svc, top}; };
 const _: () = { use lvs_core::ipvs::wire::uapi::cmd::{DEL_DAEMON, DEL_DEST, DEL_SERVICE, FLUSH, GET_CONFIG, GET_DAEMON, GET_DEST, GET_INFO, GET_SERVICE, NEW_DAEMON, NEW_DEST, NEW_SERVICE, SET_CONFIG, SET_DEST, SET_SERVICE, ZERO}; };
 const _: () = { use lvs_core::ipvs::wire::uapi::daemon::{MCAST_GROUP, MCAST_GROUP6, MCAST_IFN, MCAST_PORT, MCAST_TTL, STATE, SYNC_ID, SYNC_MAXLEN}; };
@@ -57,7 +57,7 @@ const _: () = { use lvs_core::queue::{PATIENCE, Queue, SCRIPT_TIMEOUT}; };
 const _: () = { use lvs_core::rate_limit::{Gate, RateLimiter}; };
 const _: () = { use lvs_core::routing::{Entry, Object, ParseError, Resolved, without_names}; };
 const _: () = { use lvs_core::rule::{Command, CommandKind, Dialect, Dropped, IgnoredOption, LONGEST_TIMEOUT, List, MAX_TIMEOUT_SECS, Names, NoNames, Numeric, Opt, OptionInfo, ParseError, Refusal, Spelling, Style, Takes, Verb, add_server, add_service, join, netmask, options, parse, parse_with_dropped, protocol, role, saved_server, scheduler_flags, target}; };
-const _: () = { use lvs_core::runtime::{bfd, cli, config, daemon, firewall, loaded_config, notify, ownership, scripts, track_file}; };
+const _: () = { use lvs_core::runtime::{bfd, cli, config, daemon, firewall, inotify, loaded_config, notify, ownership, scripts, track_file}; };
 const _: () = { use lvs_core::runtime::bfd::{BfdSessions, State}; };
 const _: () = { use lvs_core::runtime::cli::{BraceTolerance, Candidate, CheckArgs, CompletionsArgs, ConfigId, ReportArgs, Wait, WaitError, bad_examples, dynamic_candidates, finish, formats, interfaces, live, missing_in_manual, parse, typed, typed_option_value}; };
 const _: () = { use lvs_core::runtime::config::{DEFAULT_PATH, Disk, FILE, addresses, check, enter_namespace, enter_namespace_of, env, go_by, host_name, judged_by, judged_text, load, load_and_validate, load_and_validate_as, load_as, load_by, load_folded, load_parsed, load_with_keys, load_with_regex, read, run_check, run_check_by, run_check_for, run_check_with_regex, set_config_id, table_facts, text, validate_text, validate_text_as}; };
@@ -72,6 +72,7 @@ const _: () = { use lvs_core::runtime::daemon::metrics_server::{MetricsServer, a
 const _: () = { use lvs_core::runtime::daemon::start_failure::{clear, read, record}; };
 const _: () = { use lvs_core::runtime::daemon::systemd::{Systemd}; };
 const _: () = { use lvs_core::runtime::firewall::{Action, Chain, ConnectionState, Dropped, Field, Inbound, Packet, Rule, Ruleset, Rulesets, Syntax, Translation, allow_vrrp, dropped_by, dropped_vrrp, rulesets}; };
+const _: () = { use lvs_core::runtime::inotify::{warn_of_polling}; };
 const _: () = { use lvs_core::runtime::loaded_config::{LoadedConfig}; };
 const _: () = { use lvs_core::runtime::notify::{KEEPALIVED_EXIT_DELAY, NotifyFailure, NotifyPipes, NotifyScripts, NotifyStatus, fifo, mail, startup_shutdown}; };
 const _: () = { use lvs_core::runtime::notify::fifo::{Pipe}; };
@@ -739,6 +740,7 @@ const _: () = { fn g<X: Send + Sync + Unpin + std::panic::UnwindSafe + std::pani
 const _: () = { fn f(name: &'static str, hashing: Option<lvs_core::ipvs::scheduler::Hashing>, flags: [&'static str; 3]) -> lvs_core::ipvs::scheduler::Scheduler { lvs_core::ipvs::scheduler::Scheduler { name, hashing, flags } } };
 const _: () = { fn f(a0: &str) -> Option<&'static lvs_core::ipvs::scheduler::Scheduler> { <lvs_core::ipvs::scheduler::Scheduler>::named(a0) } };
 const _: () = { fn f(a0: &str) -> [&'static str; 3] { <lvs_core::ipvs::scheduler::Scheduler>::flags_of(a0) } };
+const _: () = { fn f(a0: &str, a1: bool) -> bool { <lvs_core::ipvs::scheduler::Scheduler>::needs_fallback(a0, a1) } };
 const _: () = { fn f(a0: &str) -> Option<lvs_core::ipvs::table::ServiceFlags> { <lvs_core::ipvs::scheduler::Scheduler>::flag(a0) } };
 const _: () = { fn g<X: Send + Sync + Unpin + std::panic::UnwindSafe + std::panic::RefUnwindSafe + Clone + Copy + std::fmt::Debug + PartialEq + Eq>() {} fn f() { g::<lvs_core::ipvs::scheduler::Scheduler>() } };
 const _: () = { const C: &str = lvs_core::ipvs::sysctl_advice::EXPIRE_NODEST_CONN_RULE; };
@@ -829,6 +831,7 @@ const _: () = { fn f(a0: &mut Vec<u8>, a1: &lvs_core::ipvs::plan::Op) { lvs_core
 const _: () = { const C: u16 = lvs_core::ipvs::wire::sync::FTP; };
 const _: () = { const C: u32 = lvs_core::ipvs::wire::sync::FTP_MARK; };
 const _: () = { const C: std::net::Ipv4Addr = lvs_core::ipvs::wire::sync::GROUP; };
+const _: () = { const C: u16 = lvs_core::ipvs::wire::sync::INVALID_PORT; };
 const _: () = { fn f() -> lvs_core::ipvs::wire::sync::Notice { lvs_core::ipvs::wire::sync::Notice::Telling } };
 const _: () = { fn f() -> lvs_core::ipvs::wire::sync::Notice { lvs_core::ipvs::wire::sync::Notice::GivenUp } };
 const _: () = { use lvs_core::ipvs::wire::sync::Notice as E; fn f(v: lvs_core::ipvs::wire::sync::Notice) { match v { E::Telling { .. } | E::GivenUp { .. } => {} } } };
@@ -852,6 +855,7 @@ const _: () = { fn f(a0: &lvs_core::ipvs::wire::sync::Servers, a1: std::net::IpA
 const _: () = { fn g<X: Send + Sync + Unpin + std::panic::UnwindSafe + std::panic::RefUnwindSafe + Default>() {} fn f() { g::<lvs_core::ipvs::wire::sync::Servers>() } };
 const _: () = { fn f(a0: &lvs_core::ipvs::connection::Connection<'_>, a1: &lvs_core::ipvs::wire::sync::Servers) -> Option<Vec<u8>> { lvs_core::ipvs::wire::sync::record(a0, a1) } };
 const _: () = { fn f(a0: &lvs_core::ipvs::connection::Connection<'_>, a1: &lvs_core::ipvs::wire::sync::Servers) -> impl Iterator<Item = Vec<u8>> + use<> { lvs_core::ipvs::wire::sync::records(a0, a1) } };
+const _: () = { fn f(a0: &str) -> Option<u16> { lvs_core::ipvs::wire::sync::tcp_state(a0) } };
 const _: () = { const C: &str = lvs_core::ipvs::wire::uapi::FAMILY; };
 const _: () = { const C: u8 = lvs_core::ipvs::wire::uapi::VERSION; };
 const _: () = { const C: u8 = lvs_core::ipvs::wire::uapi::cmd::DEL_DAEMON; };
@@ -1349,6 +1353,7 @@ const _: () = { fn f(a0: lvs_core::addr::Family) -> String { lvs_core::runtime::
 const _: () = { fn f(a0: &lvs_core::runtime::firewall::Rulesets, a1: &lvs_core::runtime::firewall::Packet<'_>) -> Option<String> { lvs_core::runtime::firewall::dropped_by(a0, a1) } };
 const _: () = { fn f(a0: &std::collections::BTreeSet<String>) -> Vec<lvs_core::conf::DroppedVrrp> { lvs_core::runtime::firewall::dropped_vrrp(a0) } };
 const _: () = { fn f() -> Option<lvs_core::runtime::firewall::Rulesets> { lvs_core::runtime::firewall::rulesets() } };
+const _: () = { fn f(a0: &std::io::Error) { lvs_core::runtime::inotify::warn_of_polling(a0) } };
 const _: () = { fn f(a0: &std::path::Path, a1: lvs_core::conf::schema::Tool) -> lvs_core::runtime::loaded_config::LoadedConfig { <lvs_core::runtime::loaded_config::LoadedConfig>::read(a0, a1) } };
 const _: () = { fn f(a0: &lvs_core::runtime::loaded_config::LoadedConfig, a1: bool) -> lvs_core::runtime::loaded_config::LoadedConfig { <lvs_core::runtime::loaded_config::LoadedConfig>::for_client(a0, a1) } };
 const _: () = { fn f(a0: &mut lvs_core::runtime::loaded_config::LoadedConfig, a1: lvs_core::conf::schema::Tool) { <lvs_core::runtime::loaded_config::LoadedConfig>::compare_with_disk(a0, a1) } };
