@@ -76,6 +76,9 @@ release!(v0_5_0: vrrpd_record_replays);
 // Its other files are identical to those of the earlier releases.
 release!(v0_6_0: vrrpd_record_replays);
 
+// Its other files are identical to those of the earlier releases.
+release!(v0_7_0: vrrpd_record_replays, tcpcheck_keeps_an_evacuation_and_undoes_reset_after);
+
 /// Returns the command line for the run before the upgrade. It uses the released binary if `LVS_LAB_RELEASED` is set,
 /// which is how that release's files are recorded.
 fn pre_upgrade_command(line: &str) -> String {
@@ -301,6 +304,28 @@ fn tcpcheck_continues_a_killed_roll(release: &str) {
     host.ok("tcpcheck roll 10.0.0.1 -- true");
     director.expect(&[1, 2]);
     assert_eq!(sysctl(), "0\n");
+}
+
+fn tcpcheck_keeps_an_evacuation_and_undoes_reset_after(release: &str) {
+    let director = Director::new(&two_servers("persistence_timeout 600"));
+    let _servers = [1001, 1002].map(|port| director.serve(port));
+    let host = &director.host;
+    let sysctl = || host.ok("sysctl -n net.ipv4.vs.expire_nodest_conn");
+    let watch = host.spawn(&pre_upgrade_command(&format!("{TCPCHECK} --reset-after 30s")));
+    watch.wait_for_line("watching", 5 * SECONDS);
+    host.ok("tcpcheck status");
+    host.ok(&pre_upgrade_command("tcpcheck drain 10.0.0.1 --evacuate --wait 10s"));
+    watch.kill();
+    assert_eq!(sysctl(), "1\n");
+    use_released_file(release, host, "tcpcheck-evacuation.json", "/run/lvs/tcpcheck-*.json");
+    use_released_file(release, host, "reset-marker", "/run/lvs/tcpcheck-*.reset");
+
+    let _watch = director.watch("");
+    wait(10 * SECONDS, "the sysctl to be restored", || sysctl() == "0\n");
+    director.expect(&[2]);
+
+    host.ok("tcpcheck resume 10.0.0.1");
+    director.expect(&[1, 2]);
 }
 
 const RULES: &str = "\

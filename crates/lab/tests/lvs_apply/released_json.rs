@@ -104,6 +104,12 @@ fn v0_6_0() {
 }
 
 #[test]
+fn v0_7_0() {
+    reports_are_compatible("v0_7_0");
+    strict_reports_are_compatible("v0_7_0");
+}
+
+#[test]
 fn comparison_allows_only_additions_and_other_prose() {
     let released = json!([{"code": "checks", "message": "old"}]);
     for (current, expected) in [
