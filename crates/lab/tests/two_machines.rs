@@ -8,7 +8,9 @@ use lab::fixtures::two_machine_faults::FAULTS;
 use lab::fixtures::two_machines::{TwoMachines, config, split_config};
 use lab::fixtures::{manual, units};
 use lab::tools::failover_clients::{ClientImpact, ClientLoad};
+use lab::tools::keep_alive_clients::{Clients, Load, Usage};
 use lab::{SECONDS, wait};
+use lvs_core::sys::clock;
 
 const VIPS: [&str; 2] = ["192.168.15.111", "192.168.15.112"];
 
@@ -167,6 +169,35 @@ fn moving_split_vip_has_no_client_impact() {
     let names = ["vrrpd release, vrrpd resume", "vrrpd is stopped, and started", "tcpcheck is killed"];
     inject_faults(&mut machines, &names);
     drop((machines, serial));
+}
+
+/// After a VIP has moved, the peer's entries for a proxy's ports still lead to the new master.
+#[test]
+fn proxy_survives_evacuation_of_a_new_master() {
+    let _serial = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut machines = TwoMachines::new(&split_config(), [Side::Ours, Side::Ours]);
+    machines.machines.iter_mut().for_each(|director| director.options = "--by-vip");
+    machines.start();
+    let [a, b] = machines.machines.each_ref().map(|machine| &machine.host);
+    let run_proxy = || {
+        let service = format!("{}:80", VIPS[0]).parse().unwrap();
+        let sources = vec!["192.168.15.9".parse().unwrap()];
+        let load = Load { service, sources, rate: 10, usage: Usage::Proxy, seed: 1 };
+        let (start, proxy) = (clock::now(), Clients::start(&machines.client, load));
+        wait(20 * SECONDS, "three uses of each port", || proxy.requests_since(start).0.len() >= 60);
+        proxy.finish().total()
+    };
+    assert_eq!(run_proxy(), 0);
+
+    a.ok("vrrpd release --require-successor");
+    let moved_server = format!("-t {}:80 -r 192.168.15.102", VIPS[0]);
+    wait(20 * SECONDS, "the end of the move", || !a.ok("ipvsctl -Sn").contains(&moved_server));
+    let evacuation = b.spawn("tcpcheck drain 192.168.15.102 --evacuate --wait 10m");
+    wait(20 * SECONDS, "the drain", || evacuation.log().contains("drained in"));
+
+    assert_eq!(run_proxy(), 0, "{}", b.ok("ipvsctl -Lnc"));
+    assert_eq!(machines.looped_packets(), 0);
+    wait(180 * SECONDS, "the evacuation", || evacuation.log().contains("is evacuated"));
 }
 
 /// keepalived does not protect a handover, so half of the new connections may loop for 0.3 s. No established

@@ -65,6 +65,8 @@ pub(crate) struct WatchArgs {
     pub bird_socket: Option<PathBuf>,
     /// Give a failed server weight 0, and reset its connections if it is still down after this time
     #[arg(long, value_name = "TIME", value_parser = parse_duration, requires = "table", help_heading = RECOVERY)]
+    // Its sysctl would send a reused port to the peer, whose synchronized entry sends it back.
+    #[arg(conflicts_with = "by_vip")]
     pub reset_after: Option<Duration>,
     /// Consecutive passed attempts that bring a failed server back
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
@@ -315,6 +317,12 @@ mod tests {
         {
             assert!(compared(typed).contains(word), "{typed}");
         }
+    }
+
+    #[test]
+    fn reset_after_conflicts_with_by_vip() {
+        assert!(Watch::try_parse_from(["watch", "--ipvs", "--reset-after=30s"]).is_ok());
+        assert!(Watch::try_parse_from(["watch", "--ipvs", "--reset-after=30s", "--by-vip"]).is_err());
     }
 
     #[test]

@@ -6,6 +6,7 @@ use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_protocol::tcpcheck::{Drained, Status};
 
 use crate::commands::drain_wait::TableEntries;
+use crate::drain::evacuation::is_udp;
 
 /// Why the servers must not be evacuated now.
 #[derive(Debug, thiserror::Error)]
@@ -20,6 +21,16 @@ pub(super) enum Refusal {
         "{1} has the scheduler dh, which would refuse the clients of {0} during the wait; change the scheduler, or use 'tcpcheck drain --now'"
     )]
     NoFallback(Endpoint, ServiceKey),
+    #[error("the other director would send the flows of {1} back to {0}; drain without --evacuate")]
+    ReturningFlows(Endpoint, ServiceKey),
+}
+
+/// Fails if one of the entries has UDP flows, which only `expire_nodest_conn` can move.
+pub(super) fn check_no_flows(entries: &TableEntries) -> Result<(), Refusal> {
+    match entries.iter().find(|(key, _)| is_udp(key)) {
+        Some((key, endpoint)) => Err(Refusal::ReturningFlows(*endpoint, *key)),
+        None => Ok(()),
+    }
 }
 
 /// Fails if the kernel has one of the entries in a service that cannot send its clients to another server.

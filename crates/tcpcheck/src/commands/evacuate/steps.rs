@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::table::Table;
+use lvs_core::runtime::config::addresses;
 use lvs_core::sys::netlink::ipvs;
 use lvs_core::sys::output::Results;
 use lvs_core::sys::poll::Poll;
@@ -13,7 +14,9 @@ use lvs_core::text::pluralize;
 use lvs_protocol::tcpcheck::{Client, Request};
 
 use super::end_conditions::{Fate, Sample, Traffic, drops_connections_at_once};
-use super::preconditions::{check_other_servers, check_quorum, check_schedulers, persistent_entries};
+use super::preconditions::{
+    check_no_flows, check_other_servers, check_quorum, check_schedulers, persistent_entries,
+};
 use crate::commands::client::print_response;
 use crate::commands::drain::{
     MAX_SERVERS_PER_REQUEST, ServersArgs, entries, restore_sysctls, warn_on_backup,
@@ -24,6 +27,7 @@ use crate::commands::drain_wait::{
 use crate::drain::evacuation::must_leave;
 use crate::sysctls::reset_after;
 use crate::sysctls::roll::{MOVE_REUSED_PORTS, Sysctls, is_off};
+use crate::table::backup_only::is_backup_only;
 use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
 
 /// The sysctl without which the kernel does not update its packet counters.
@@ -60,6 +64,19 @@ pub(crate) fn run(args: &ServersArgs, timeout: Duration) -> Result<()> {
     Ok(())
 }
 
+/// Returns true if one of the entries is this host, and a peer may forward by its copy of their connections.
+///
+/// That is the layout of `--by-vip`. `expire_nodest_conn` would move a reused port to the peer, which would send it back
+/// for as long as the client retries. TCP clients leave without that sysctl, because a director sees the connections of
+/// its own server close completely.
+fn may_loop(entries: &TableEntries) -> Result<bool> {
+    let own = addresses();
+    if is_backup_only() || !entries.iter().any(|(_, server)| own.contains(&server.addr)) {
+        return Ok(false);
+    }
+    Ok(!ipvs::Client::open()?.daemons()?.is_empty())
+}
+
 struct Evacuation<'a> {
     args: &'a ServersArgs,
     daemon: Client,
@@ -70,6 +87,7 @@ struct Evacuation<'a> {
     /// Those of the entries that the last step removes.
     leaving: TableEntries,
     drops_at_once: bool,
+    may_loop: bool,
 }
 
 impl<'a> Evacuation<'a> {
@@ -86,7 +104,8 @@ impl<'a> Evacuation<'a> {
 
         let release = file::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
         let drops_at_once = drops_connections_at_once(&release);
-        Ok(Self { args, daemon: args.daemon.client()?, table, entries, leaving, drops_at_once })
+        let may_loop = may_loop(&entries)?;
+        Ok(Self { args, daemon: args.daemon.client()?, table, entries, leaving, drops_at_once, may_loop })
     }
 
     /// Evacuates the servers, and returns their counters at the end of the wait.
@@ -96,6 +115,9 @@ impl<'a> Evacuation<'a> {
         if has_sticky_clients && is_off(MOVE_PERSISTENT_CLIENTS) {
             let others = read_entries(&(&persistent - &self.entries))?;
             check_other_servers(&others).context("nothing is changed")?;
+        }
+        if self.may_loop {
+            check_no_flows(&self.entries).context("nothing is changed")?;
         }
         check_schedulers(&self.table, &self.entries).context("nothing is changed")?;
         check_quorum(&self.daemon.status()?, &self.args.servers).context("nothing is changed")?;
@@ -118,7 +140,9 @@ impl<'a> Evacuation<'a> {
         let mut wait = DrainWait::start(servers, timeout)?;
         loop {
             // A run of `sysctl --system` may turn them off meanwhile.
-            sysctls.enable(MOVE_REUSED_PORTS)?;
+            if !self.may_loop {
+                sysctls.enable(MOVE_REUSED_PORTS)?;
+            }
             if has_sticky_clients {
                 sysctls.enable(MOVE_PERSISTENT_CLIENTS)?;
             }
@@ -143,7 +167,9 @@ impl<'a> Evacuation<'a> {
         let is_sysctl_temporary = sysctls.is_temporary(MOVE_REUSED_PORTS) || reset_after::is_left_over()?;
         let mut sample = Sample::default();
         for (key, server) in read_entries(&self.entries)? {
-            let fate = if self.drops_at_once && self.leaving.contains(&(key, server.endpoint)) {
+            let fate = if self.may_loop {
+                Fate::Kept
+            } else if self.drops_at_once && self.leaving.contains(&(key, server.endpoint)) {
                 Fate::Dropped
             } else if is_sysctl_temporary {
                 Fate::Kept
