@@ -4,8 +4,10 @@
   echo.py serve ADDRESS PORT
   echo.py hold ADDRESS PORT     for each line of input: tests all connections, opens more, and prints how many were lost
   echo.py request ADDRESS 443   keeps making new connections, and prints the header X-Server of each response, or "failed"
+  echo.py request ADDRESS 443 FIRST_PORT      the same with consecutive source ports, so that none is used twice
 """
 import asyncio
+import itertools
 import re
 import ssl
 import sys
@@ -24,8 +26,9 @@ async def echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> No
         writer.write(data)
 
 
-async def connect(address: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    return await asyncio.open_connection(address, port, ssl=TLS if port == 443 else None)
+async def connect(address: str, port: int, source_port: int = 0) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    source = ("0.0.0.0", source_port) if source_port else None
+    return await asyncio.open_connection(address, port, ssl=TLS if port == 443 else None, local_addr=source)
 
 
 async def ask(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bytes:
@@ -69,8 +72,8 @@ async def hold(address: str, port: int) -> None:
         held = [connection for connection in held if not connection.is_lost]
 
 
-async def server_name(address: str, port: int) -> str:
-    reader, writer = await connect(address, port)
+async def server_name(address: str, port: int, source_port: int) -> str:
+    reader, writer = await connect(address, port, source_port)
     try:
         header = re.search(r"^HTTP/1.1 200 .*X-Server: (\w+)", (await ask(reader, writer)).decode(), re.DOTALL)
         return header[1] if header else "failed with an HTTP error"
@@ -78,10 +81,10 @@ async def server_name(address: str, port: int) -> str:
         writer.close()
 
 
-async def request(address: str, port: int) -> None:
-    while True:
+async def request(address: str, port: int, first_port: int = 0) -> None:
+    for source_port in itertools.count(first_port) if first_port else itertools.repeat(0):
         try:
-            result = await asyncio.wait_for(server_name(address, port), REQUEST_TIMEOUT_SECONDS)
+            result = await asyncio.wait_for(server_name(address, port, source_port), REQUEST_TIMEOUT_SECONDS)
         except (OSError, EOFError, asyncio.TimeoutError) as error:
             result = f"failed with {error!r}"
         print(address, result, flush=True)
@@ -93,4 +96,4 @@ async def serve(address: str, port: int) -> None:
 
 
 if __name__ == "__main__":
-    asyncio.run({"serve": serve, "hold": hold, "request": request}[sys.argv[1]](sys.argv[2], int(sys.argv[3])))
+    asyncio.run({"serve": serve, "hold": hold, "request": request}[sys.argv[1]](sys.argv[2], *map(int, sys.argv[3:])))
