@@ -200,6 +200,28 @@ fn proxy_survives_evacuation_of_a_new_master() {
     wait(180 * SECONDS, "the evacuation", || evacuation.log().contains("is evacuated"));
 }
 
+/// Only `expire_nodest_conn` can move a UDP flow, and the peer's entry would send that flow back.
+#[test]
+fn evacuation_of_the_own_server_refuses_udp_services() {
+    let _serial = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
+    let file = split_config().replace("protocol TCP", "protocol UDP");
+    let mut machines = TwoMachines::new(&file, [Side::Ours, Side::Ours]);
+    machines.machines.iter_mut().for_each(|director| director.options = "--by-vip");
+    machines.start();
+    let a = &machines.machines[0].host;
+    let own_server = format!("-u {}:80 -r 192.168.15.101:80 -g -w 1", VIPS[0]);
+    wait(20 * SECONDS, "the own server", || a.ok("ipvsctl -Sn").contains(&own_server));
+
+    let refusal = a.run("tcpcheck drain 192.168.15.101 --evacuate --wait 10s");
+
+    assert!(refusal.status == 1 && refusal.stderr.contains("drain without --evacuate"), "{refusal}");
+    assert!(a.ok("ipvsctl -Sn").contains(&own_server));
+    assert_eq!(a.ok("sysctl -n net.ipv4.vs.expire_nodest_conn").trim(), "0");
+
+    a.ok("tcpcheck drain 192.168.15.101");
+    assert!(!a.ok("ipvsctl -Sn").contains(&own_server));
+}
+
 /// keepalived does not protect a handover, so half of the new connections may loop for 0.3 s. No established
 /// connection breaks.
 #[test]
