@@ -156,6 +156,20 @@ pub(super) const RULES: &[Intended] = &[
         consequences: None,
     },
     Intended {
+        name: "repairs-secondary-until-fault",
+        behavior: "Can restore that VIP once more if the kernel deletes it together with the host's primary address.",
+        reason: "The kernel reports the VIP first. vrrpd removes it again when it reads the second report, so the failover is the same.",
+        covers: |step, d| {
+            let is_secondary = step.settings.text("prefix") == "24" && !step.settings.is_on("promote");
+            let has_tried_twice = d.ours.strip_prefix("removed, added, removed, added, ") == Some(&d.theirs);
+            d.key.topic == Topic::Move
+                && is_secondary
+                && has_tried_twice
+                && is_site_op(step.action, SiteOp::Reapply, d.key.host)
+        },
+        consequences: None,
+    },
+    Intended {
         name: "elects-beside-owner",
         behavior: "An IPv6 instance becomes master on a host where an IPv4 instance starts with priority 255.",
         reason: "keepalived can leave it in `BACKUP` without any master.",
