@@ -212,9 +212,9 @@ fn evacuation_of_the_own_server_refuses_udp_services() {
     let own_server = format!("-u {}:80 -r 192.168.15.101:80 -g -w 1", VIPS[0]);
     wait(20 * SECONDS, "the own server", || a.ok("ipvsctl -Sn").contains(&own_server));
 
-    let refusal = a.run("tcpcheck drain 192.168.15.101 --evacuate --wait 10s");
+    let output = a.run("tcpcheck drain 192.168.15.101 --evacuate --wait 10s");
 
-    assert!(refusal.status == 1 && refusal.stderr.contains("drain without --evacuate"), "{refusal}");
+    assert!(output.status == 1 && output.stderr.contains("drain without --evacuate"), "{output}");
     assert!(a.ok("ipvsctl -Sn").contains(&own_server));
     assert_eq!(a.ok("sysctl -n net.ipv4.vs.expire_nodest_conn").trim(), "0");
 

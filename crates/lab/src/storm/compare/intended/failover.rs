@@ -157,7 +157,7 @@ pub(super) const RULES: &[Intended] = &[
     },
     Intended {
         name: "repairs-secondary-until-fault",
-        behavior: "Can restore that VIP once more if the kernel deletes it together with the host's primary address.",
+        behavior: "Can restore a VIP a second time before `FAULT`, if the kernel deletes it together with the host's primary address.",
         reason: "The kernel reports the VIP first. vrrpd removes it again when it reads the second report, so the failover is the same.",
         covers: |step, d| {
             let is_secondary = step.settings.text("prefix") == "24" && !step.settings.is_on("promote");
