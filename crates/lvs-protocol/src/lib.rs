@@ -14,6 +14,7 @@ mod daemon_units;
 pub mod doctor;
 pub mod findings;
 pub mod help;
+pub mod ipvs_sysctl;
 pub mod kubernetes;
 pub mod marks;
 pub mod options_file;

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::shell::word;
 use lvs_protocol::config_source::{APPLY_COMMAND, hint_for_rules};
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::options_file::{self, Daemon};
 use lvs_protocol::sysctl_command::set_permanently;
 
@@ -191,7 +192,7 @@ pub(super) fn release(instance: &str, repair: &str) -> String {
 /// Returns the command that hides the clients' addresses from a NAT server, so that its routes do not matter.
 pub(super) fn snat(server: IpAddr) -> String {
     let tool = if server.is_ipv4() { "iptables" } else { "ip6tables" };
-    let keep_conntrack = set_permanently("net.ipv4.vs.conntrack", 1);
+    let keep_conntrack = set_permanently(IpvsSysctl::Conntrack.name(), 1);
     format!("{keep_conntrack} && {tool} -t nat -A POSTROUTING -d {server} -j MASQUERADE")
 }
 

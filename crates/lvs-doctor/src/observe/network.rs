@@ -7,6 +7,7 @@ use lvs_core::addr::{Endpoint, Family, Prefix};
 use lvs_core::sys::rtnl::{Address, Flow, Link, RouteKind, Rtnl};
 use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::sys::{file, proc_net};
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 #[derive(Debug, Default)]
 pub(crate) struct Network {
@@ -128,10 +129,9 @@ pub(crate) enum DistantClients {
 /// Reads the state of the network. VRRP moves the addresses `floating`, and virtual services have those in `balanced`.
 pub(crate) fn read(floating: &BTreeSet<IpAddr>, balanced: &BTreeSet<IpAddr>) -> anyhow::Result<Network> {
     let mut rtnl = Rtnl::open()?;
-    let reuse_mode = sysctl::read(&Key::path("net/ipv4/vs/conn_reuse_mode"));
     let mut network = Network {
         links: rtnl.links()?,
-        keeps_server_on_port_reuse: matches!(reuse_mode, Ok(Some(0))),
+        keeps_server_on_port_reuse: IpvsSysctl::ConnReuseMode.is_off(),
         has_unforwarded_packets: proc_net::counter("snmp", "InAddrErrors") > 0,
         has_filtered_packets: proc_net::counter("netstat", "IPReversePathFilter") > 0,
         ..Network::default()

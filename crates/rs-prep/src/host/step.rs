@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use lvs_core::addr::{Family, Prefix};
 use lvs_core::shell::word;
 use lvs_core::sys::sysctl::Key;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 /// A single change to the host's network configuration. `up`, `down` and `check --fix` apply lists of steps.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,7 +46,7 @@ pub(crate) enum Step {
 
 /// Returns the key of the sysctl that disables IPVS forwarding while the backup sync daemon runs.
 pub(crate) fn backup_only() -> Key {
-    Key::path("net/ipv4/vs/backup_only")
+    IpvsSysctl::BackupOnly.key()
 }
 
 /// The device, label and scope with which a VIP is added.

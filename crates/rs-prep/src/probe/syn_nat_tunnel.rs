@@ -12,7 +12,7 @@ use anyhow::Result;
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey, Table, Tunnel};
 use lvs_core::sys::rtnl::{RouteKind, Rtnl};
-use lvs_core::sys::sysctl::{self, Key};
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::rs_prep::{PortState, RoutedReport};
 use lvs_protocol::sysctl_command::set_permanently;
 
@@ -129,8 +129,7 @@ pub(crate) fn probe(
 ) -> Result<Vec<RoutedResult>> {
     let mut rtnl = Rtnl::open()?;
     // SNAT rules apply to load-balanced connections only with this setting.
-    let has_conntrack =
-        matches!(sysctl::read(&Key::path("net/ipv4/vs/conntrack")), Ok(Some(value)) if value != 0);
+    let has_conntrack = IpvsSysctl::Conntrack.is_on();
 
     let mut results = Vec::new();
     let mut by_device: BTreeMap<&str, Vec<Probe>> = BTreeMap::new();
@@ -292,7 +291,8 @@ impl RoutedResult {
         if self.has_idle_snat {
             let sentence =
                 format!("{bypass}: the SNAT rule has no effect on IPVS while net.ipv4.vs.conntrack is 0");
-            return new("nat-conntrack", &at, sentence).command(set_permanently("net.ipv4.vs.conntrack", 1));
+            return new("nat-conntrack", &at, sentence)
+                .command(set_permanently(IpvsSysctl::Conntrack.name(), 1));
         }
         new("nat-gateway", &at, bypass).advice(if self.is_on_link {
             format!(

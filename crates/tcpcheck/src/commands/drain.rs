@@ -12,13 +12,13 @@ use lvs_core::sys::clock;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::tcpcheck::{Client, ClientError, DrainMode, Drained, Request, RequestError, SilentVip};
 
 use super::client::{SocketArgs, print_response, real_servers, warn};
 use super::{drain_wait, evacuate};
 use crate::scale_out::by_vip::LocalVips;
-use crate::sysctls::roll::{MOVE_REUSED_PORTS, Sysctls, is_off, restore_killed_evacuation};
-use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
+use crate::sysctls::roll::{Sysctls, restore_killed_evacuation};
 
 /// This many IPv6 addresses with ports fit into a request of 4096 bytes.
 pub(super) const MAX_SERVERS_PER_REQUEST: usize = 80;
@@ -190,9 +190,9 @@ fn count_connections(args: &ServersArgs) -> anyhow::Result<RemainingConnections>
 
 /// Warns about the clients that weight 0 does not keep away.
 fn warn_of_returning_clients(left: RemainingConnections) {
-    let clients = if left.persistent > 0 && is_off(MOVE_PERSISTENT_CLIENTS) {
+    let clients = if left.persistent > 0 && IpvsSysctl::ExpireQuiescentTemplate.is_off() {
         "sticky clients"
-    } else if left.inactive > 0 && is_off(MOVE_REUSED_PORTS) {
+    } else if left.inactive > 0 && IpvsSysctl::ExpireNodestConn.is_off() {
         "clients that reuse a port"
     } else {
         return;

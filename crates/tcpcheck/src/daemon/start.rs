@@ -23,8 +23,8 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::poll::Poll;
 use lvs_core::sys::process::{memory, sched_mlock};
-use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::sys::{clock, run_dir};
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::options_file::{DaemonOptions, RunningOptions};
 use lvs_protocol::plan::KnownFindings;
 use lvs_protocol::running_table::Store;
@@ -280,7 +280,7 @@ impl Daemon {
         let all = &self.monitor.config().virtual_servers;
         let has_inhibit_on_failure =
             all.iter().flat_map(|vs| &vs.real_servers).any(|s| *s.inhibit_on_failure);
-        let value = |name: &str| sysctl::read(&Key::path(&format!("net/ipv4/vs/{name}"))).ok().flatten();
+        let value = |name: &str| IpvsSysctl::from_short_name(name)?.value();
         // Include only the servers that matter here. A full copy would double the memory of the table.
         let table = self.table.as_ref().map(|_| self.monitor.table_with(sysctl_advice::depends_on_servers));
         let settings = table.map(|table| sysctl_advice::evaluate(&table, has_inhibit_on_failure, value));

@@ -9,9 +9,9 @@ use std::time::Duration;
 use lvs_core::ipvs::plan::DaemonRole;
 use lvs_core::ipvs::proc_ip_vs;
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::sys::{clock, file};
 use lvs_core::time::Time;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::tcpcheck::Connections;
 
 use crate::checks::Task;
@@ -29,7 +29,6 @@ use crate::passive::half_open;
 use crate::passive::sampling_rate::SamplingRate;
 use crate::passive::stall_detection::Stall;
 use crate::passive::witness::{self, MAX_WITNESSES};
-use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
 
 /// How many check numbers after those of the regular checks belong to the fast probes and their witnesses.
 pub(crate) const ENGINE_NUMBERS: usize = MAX_SERIES * (1 + MAX_WITNESSES);
@@ -401,7 +400,7 @@ impl Detector {
 
 /// Returns true if the kernel certainly keeps persistent clients on a server with weight 0.
 fn keeps_bound_clients() -> bool {
-    matches!(sysctl::read(&Key::path(MOVE_PERSISTENT_CLIENTS)), Ok(Some(0)))
+    IpvsSysctl::ExpireQuiescentTemplate.is_off()
 }
 
 /// Returns true if a sync daemon sends this director's connections to the others, whoever has started it.

@@ -10,12 +10,13 @@ use anyhow::{Context, Result};
 use lvs_core::sys::file::{self, Open};
 use lvs_core::sys::lock::Lock;
 use lvs_core::sys::sysctl::{self, Key};
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::sysctl_command::set_permanently;
 
 use crate::config::run_file;
 use crate::sysctls::roll;
 
-const NAME: &str = "net.ipv4.vs.expire_nodest_conn";
+const NAME: &str = IpvsSysctl::ExpireNodestConn.name();
 
 /// One daemon's use of the sysctl.
 #[derive(Default)]
@@ -125,7 +126,7 @@ fn create_marker() -> io::Result<()> {
 }
 
 fn key() -> Key {
-    Key::path(&NAME.replace('.', "/"))
+    IpvsSysctl::ExpireNodestConn.key()
 }
 
 fn lock_file() -> io::Result<PathBuf> {
@@ -133,5 +134,5 @@ fn lock_file() -> io::Result<PathBuf> {
 }
 
 fn marker_file() -> io::Result<PathBuf> {
-    run_file(1, ".reset")
+    IpvsSysctl::ExpireNodestConn.marker_file()
 }

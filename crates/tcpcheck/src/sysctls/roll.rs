@@ -8,6 +8,7 @@ use anyhow::{Context, Result};
 use lvs_core::sys::file;
 use lvs_core::sys::lock::Lock;
 use lvs_core::sys::sysctl::{self, Key};
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use crate::config::run_file;
 use crate::sysctls::reset_after;
@@ -15,9 +16,6 @@ use crate::sysctls::reset_after;
 const LOCK_FILE_ENDING: &str = ".roll.lock";
 /// This file exists while the sysctls belong to an evacuation.
 const EVACUATION_FILE_ENDING: &str = ".evacuation";
-
-/// The sysctl that reschedules a client which reuses the port of a closed connection to a drained server.
-pub(crate) const MOVE_REUSED_PORTS: &str = "net/ipv4/vs/expire_nodest_conn";
 
 /// Returns true if a roll or an evacuation is running on this host.
 pub(crate) fn is_running() -> bool {
@@ -35,11 +33,6 @@ pub(crate) fn restore_killed_evacuation() -> Result<()> {
         Sysctls::lock()?.restore()?;
     }
     Ok(())
-}
-
-/// Returns true if a sysctl exists and is 0.
-pub(crate) fn is_off(path: &str) -> bool {
-    matches!(sysctl::read(&Key::path(path)), Ok(Some(0)))
 }
 
 /// The sysctls that this roll or a killed one has turned on. They apply to the whole host, so only one roll may run.
@@ -73,18 +66,17 @@ impl Sysctls {
     }
 
     /// Returns true if a sysctl is on only until [`Self::restore`].
-    pub(crate) fn is_temporary(&self, path: &str) -> bool {
-        self.enabled.contains(&Key::path(path))
+    pub(crate) fn is_temporary(&self, sysctl: IpvsSysctl) -> bool {
+        self.enabled.contains(&sysctl.key())
     }
 
     /// Turns on a sysctl that is off. The change is recorded first, in case this process is killed.
-    pub(crate) fn enable(&mut self, path: &str) -> Result<()> {
-        let key = Key::path(path);
-        if sysctl::read(&key)? == Some(0) {
-            self.enabled.insert(key.clone());
+    pub(crate) fn enable(&mut self, sysctl: IpvsSysctl) -> Result<()> {
+        if sysctl.read()? == Some(0) {
+            self.enabled.insert(sysctl.key());
             file::replace_run_file(&self.state_file, &serde_json::to_vec(&self.enabled)?)
                 .with_context(|| self.state_file.display().to_string())?;
-            sysctl::write(&key, 1)?;
+            sysctl.write(1)?;
         }
         Ok(())
     }

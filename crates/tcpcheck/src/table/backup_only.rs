@@ -7,7 +7,7 @@ use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::plan::{DaemonRole, Op};
 use lvs_core::runtime::config::addresses;
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_core::sys::sysctl::{self, Key};
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 /// Returns true if vrrpd may temporarily set weights to 0 during a failover between directors that are also real
 /// servers.
@@ -40,7 +40,7 @@ fn has_both_roles(config: &Config) -> bool {
 
 /// Returns true if IPVS forwards nothing while the backup sync daemon runs.
 pub(crate) fn is_backup_only() -> bool {
-    matches!(sysctl::read(&Key::path("net/ipv4/vs/backup_only")), Ok(Some(n)) if n != 0)
+    IpvsSysctl::BackupOnly.is_on()
 }
 
 /// Disables forwarding by starting the kernel's backup sync daemon, unless a sync daemon is already running. Call it before

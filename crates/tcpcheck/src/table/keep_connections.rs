@@ -6,9 +6,6 @@ use lvs_core::ipvs::table::{Protocol, Server, ServiceKey, Table};
 use super::host_state::HostState;
 use crate::monitor::Monitor;
 
-/// The sysctl that reschedules the persistent clients of a server with weight 0.
-pub(crate) const MOVE_PERSISTENT_CLIENTS: &str = "net/ipv4/vs/expire_quiescent_template";
-
 /// Keeps the servers that a roll has drained in `want`, with weight 0, because a removal would cut their connections.
 ///
 /// A failed server is still removed where only that moves its clients: with UDP, and with persistence unless the sysctl is on.

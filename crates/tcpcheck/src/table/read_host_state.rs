@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::{Server, ServiceKey, Table};
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_core::sys::sysctl::{self, Key};
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use super::host_state::HostState;
-use super::keep_connections::{MOVE_PERSISTENT_CLIENTS, missing_roll_servers};
+use super::keep_connections::missing_roll_servers;
 use super::keep_sh_slots::drained_sh_services;
 use crate::monitor::Monitor;
 
@@ -24,8 +24,7 @@ impl HostState<'_> {
             }
         }
         if !self.server_lists.is_empty() && !monitor.drains().of_rolls().is_empty() {
-            let value = sysctl::read(&Key::path(MOVE_PERSISTENT_CLIENTS));
-            self.moves_persistent_clients = matches!(value, Ok(Some(1..)));
+            self.moves_persistent_clients = IpvsSysctl::ExpireQuiescentTemplate.is_on();
         }
     }
 }

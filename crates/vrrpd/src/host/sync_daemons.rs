@@ -7,7 +7,7 @@ use lvs_core::addr::Family;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::plan::{Daemon, DaemonRole, Op};
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_core::sys::sysctl::{self, Key};
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use serde::{Deserialize, Serialize};
 
 use crate::config::DaemonConfig;
@@ -179,7 +179,7 @@ fn execute(operations: &[Op]) -> Vec<String> {
 
 /// Returns true if `net.ipv4.vs.backup_only` is set: IPVS then forwards nothing while a receiver runs.
 pub fn is_backup_only() -> bool {
-    matches!(sysctl::read(&Key::path("net/ipv4/vs/backup_only")), Ok(Some(value)) if value != 0)
+    IpvsSysctl::BackupOnly.is_on()
 }
 
 /// Makes the kernel run exactly these sync daemons, without recording them in the state file.

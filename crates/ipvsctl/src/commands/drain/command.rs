@@ -13,8 +13,8 @@ use lvs_core::runtime::ownership::table_owner::OwnerError;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::poll::{Interest, Poll, Signals};
-use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::time::parse_duration;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::running_table::Store;
 use nix::sys::signal::Signal;
 
@@ -151,7 +151,7 @@ fn drain_targets(
     let notes = change(client, saved, &targets, &changes)?;
     drop(lock);
 
-    Results::print(&(messages::opening(&targets, quiescent_templates_expire()) + &notes));
+    Results::print(&(messages::opening(&targets, IpvsSysctl::ExpireQuiescentTemplate.is_on()) + &notes));
     let limits = Limits {
         timeout: args.wait,
         skip_inactive: args.skip_inactive,
@@ -270,12 +270,6 @@ fn write(client: &mut Client, ops: &[Op]) -> Result<(), Failure> {
         Err(e) => format!("not done: {op}: {e}"),
     });
     Err(Failure::Refused(lines.collect::<Vec<_>>().join("\n  ")))
-}
-
-/// Returns true if the kernel moves persistent clients away from a server with weight 0.
-fn quiescent_templates_expire() -> bool {
-    let key = Key::path("net/ipv4/vs/expire_quiescent_template");
-    sysctl::read(&key).is_ok_and(|value| value.is_some_and(|v| v != 0))
 }
 
 pub(super) fn saved_weights_error(e: std::io::Error) -> Failure {

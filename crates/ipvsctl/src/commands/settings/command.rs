@@ -13,9 +13,10 @@ use lvs_core::sys::file::{self, replace_file};
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::sysctl::{self, Key};
 use lvs_protocol::findings::Severity;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::sysctl_command::set_permanently;
 
-use super::entry::{EXPIRE_NODEST_CONN, Entry, Target, ipvs_key, is_nearly_full, neighbour_key};
+use super::entry::{EXPIRE_NODEST_CONN, Entry, Target, is_nearly_full, neighbour_key};
 use super::host_state::{self, NatInterface, Neighbours};
 use super::{connection_table, firewall};
 use crate::error::Failure;
@@ -186,7 +187,8 @@ fn neighbour_limits(table: &Neighbours) -> Vec<Entry> {
 }
 
 fn schedule_icmp(table: &Table, value: i32) -> Entry {
-    let entry = |meaning| Entry::sysctl("schedule_icmp", ipvs_key("schedule_icmp"), value, meaning, true);
+    let entry =
+        |meaning| Entry::sysctl("schedule_icmp", IpvsSysctl::ScheduleIcmp.key(), value, meaning, true);
     if value != 0 {
         return entry("ICMP errors for connections of other directors are scheduled to a real server");
     }

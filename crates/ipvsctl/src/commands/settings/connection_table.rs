@@ -2,8 +2,9 @@
 
 use lvs_core::sys::sysctl::Key;
 use lvs_protocol::findings::Severity;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
-use super::entry::{Entry, FIX_COMMAND, Target, ipvs_key, is_nearly_full};
+use super::entry::{Entry, FIX_COMMAND, Target, is_nearly_full};
 use super::host_state::Host;
 
 /// Above this average chain length, lookups in the connection table cost measurable CPU time.
@@ -19,7 +20,7 @@ pub(super) fn check(host: &Host) -> Vec<Entry> {
     let mut entries = vec![table_size(host)];
     entries.extend(host.load_factor.map(|factor| load_factor(factor, host.connections)));
     entries.extend(
-        host.connection_limit.map(|max| limit("conn_max", &ipvs_key("conn_max"), host.connections, max)),
+        host.connection_limit.map(|max| limit("conn_max", &IpvsSysctl::ConnMax.key(), host.connections, max)),
     );
     let conntrack_max = Key::path("net/netfilter/nf_conntrack_max");
     let tracked = host.conntrack.filter(|(count, max)| *count > 0 && *max > 0);
@@ -56,7 +57,7 @@ fn load_factor(factor: i32, connections: i32) -> Entry {
     let meaning = "the connection table grows with the load, up to conn_tab_bits";
     let entry = Entry::sysctl(
         "conn_lfactor",
-        ipvs_key("conn_lfactor"),
+        IpvsSysctl::ConnLfactor.key(),
         factor,
         meaning,
         factor == DEFAULT_LOAD_FACTOR,
@@ -110,7 +111,7 @@ mod tests {
 
     #[test]
     fn connection_limits_are_reported_but_not_raised() {
-        let at = |used| limit("conn_max", &ipvs_key("conn_max"), used, 1000);
+        let at = |used| limit("conn_max", &IpvsSysctl::ConnMax.key(), used, 1000);
         assert_eq!(
             [899, 900, 1000].map(|used| at(used).setting.severity),
             [Severity::Ok, Severity::Warning, Severity::Error]

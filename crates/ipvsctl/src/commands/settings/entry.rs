@@ -4,6 +4,7 @@ use lvs_core::addr::Family;
 use lvs_core::ipvs::sysctl_advice;
 use lvs_core::sys::sysctl::Key;
 use lvs_protocol::findings::{Setting, Severity};
+use lvs_protocol::ipvs_sysctl;
 use lvs_protocol::sysctl_command::set_permanently;
 
 pub(super) const EXPIRE_NODEST_CONN: &str = "expire_nodest_conn";
@@ -59,18 +60,13 @@ impl Entry {
     }
 }
 
-/// Returns the key of a setting below `net.ipv4.vs`.
-pub(super) fn ipvs_key(name: &str) -> Key {
-    Key::path(&format!("net/ipv4/vs/{name}"))
-}
-
 impl From<sysctl_advice::Setting> for Entry {
     fn from(sysctl_advice::Setting { name, value, meaning, advised }: sysctl_advice::Setting) -> Self {
         let meaning = match name {
             EXPIRE_NODEST_CONN => format!("{meaning}; {}", sysctl_advice::EXPIRE_NODEST_CONN_RULE),
             _ => meaning,
         };
-        let entry = Self::sysctl(name, ipvs_key(name), value, &meaning, true);
+        let entry = Self::sysctl(name, ipvs_sysctl::key_of(name), value, &meaning, true);
         match advised {
             Some(advised) => entry.advise(Severity::Advice, &meaning, advised),
             None => entry,

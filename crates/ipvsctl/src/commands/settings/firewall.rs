@@ -7,6 +7,7 @@ use lvs_core::ipvs::table::{Forward, Protocol, ServiceEntry, ServiceKey, Table};
 use lvs_core::runtime::firewall::{ConnectionState, Dropped, Inbound, Ruleset};
 use lvs_core::shell::word;
 use lvs_protocol::findings::Severity;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::sysctl_command::set_permanently;
 
 use super::entry::Entry;
@@ -40,7 +41,7 @@ const PACKET_TOO_BIG: TooBig = TooBig {
 
 /// Returns the command that makes connection tracking see whole NAT connections.
 fn keep_conntrack() -> String {
-    set_permanently("net.ipv4.vs.conntrack", 1)
+    set_permanently(IpvsSysctl::Conntrack.name(), 1)
 }
 
 /// A virtual service with an address and a port.

@@ -10,8 +10,9 @@ use lvs_core::ipvs::table::{Forward, Table};
 use lvs_core::sys::file;
 use lvs_core::sys::rtnl::{RouteKind, Rtnl};
 use lvs_core::sys::sysctl::{self, Key};
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
-use super::entry::{ipvs_key, neighbour_key};
+use super::entry::neighbour_key;
 use crate::snapshot::Snapshot;
 
 const MODULE_DIR: &str = "/sys/module/ip_vs";
@@ -71,11 +72,11 @@ pub(super) fn host(snapshot: &Snapshot, table: &Table) -> Result<Host> {
         connections: connections(snapshot),
         table_bits: bits.unwrap_or_else(|| saturate(snapshot.info.connection_table_size.max(1).ilog2())),
         is_built_in: module.exists() && !module.join("initstate").exists(),
-        load_factor: read(&ipvs_key("conn_lfactor")),
-        connection_limit: read(&ipvs_key("conn_max")),
-        schedule_icmp: read(&ipvs_key("schedule_icmp")),
+        load_factor: IpvsSysctl::ConnLfactor.value(),
+        connection_limit: IpvsSysctl::ConnMax.value(),
+        schedule_icmp: IpvsSysctl::ScheduleIcmp.value(),
         conntrack: conntrack("count").zip(conntrack("max")),
-        keeps_conntrack: read(&ipvs_key("conntrack")).is_some_and(|value| value != 0),
+        keeps_conntrack: IpvsSysctl::Conntrack.is_on(),
         neighbours: neighbours(&mut rtnl, table)?,
         nat_interfaces: nat_interfaces(&mut rtnl, table)?,
     })

@@ -9,7 +9,7 @@ use lvs_core::addr::Family;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::rtnl::Rtnl;
-use lvs_core::sys::sysctl::{self, Key};
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use super::{control, routing};
 use crate::Host;
@@ -58,6 +58,6 @@ fn read_ipvs(snapshot: &mut Snapshot) -> Result<()> {
     snapshot.sync_daemons = ipvs.daemons()?.iter().map(|daemon| daemon.role).collect();
     let group = format!("{:08X}", u32::from_ne_bytes(SYNC_MULTICAST_GROUP.octets()));
     snapshot.in_sync_multicast_group = fs::read_to_string("/proc/thread-self/net/igmp")?.contains(&group);
-    snapshot.conn_reuse_mode = sysctl::read(&Key::path("net/ipv4/vs/conn_reuse_mode"))?;
+    snapshot.conn_reuse_mode = IpvsSysctl::ConnReuseMode.read()?;
     Ok(())
 }

@@ -11,6 +11,7 @@ use lvs_core::ipvs::table::Protocol;
 use lvs_core::runtime::firewall::{Action, Translation};
 use lvs_core::shell::word;
 use lvs_protocol::doctor::Service;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::options_file::Daemon;
 use lvs_protocol::rs_prep::PortState;
 use lvs_protocol::sysctl_command::set_permanently;
@@ -305,7 +306,7 @@ impl<'a> VirtualService<'a> {
         if self.evidence.config.has_rules {
             return fixes::edit_options(self.evidence, Daemon::Tcpcheck, "add --reset-after 30s");
         }
-        let expire = set_permanently("net.ipv4.vs.expire_nodest_conn", 1);
+        let expire = set_permanently(IpvsSysctl::ExpireNodestConn.name(), 1);
         format!("{expire}  # only with inhibit_on_failure or --quiescent")
     }
 
@@ -314,7 +315,7 @@ impl<'a> VirtualService<'a> {
         if found.has(&Code::ServerDown, server) && !self.evidence.config.is_table {
             return fixes::edit(self.evidence, "remove inhibit_on_failure from this service");
         }
-        let expire = set_permanently("net.ipv4.vs.expire_nodest_conn", 1);
+        let expire = set_permanently(IpvsSysctl::ExpireNodestConn.name(), 1);
         // A deletion would also remove the server from the running table, so that it never returns.
         if self.evidence.config.has_rules {
             return format!(

@@ -5,7 +5,7 @@
 
 use lvs_core::ipvs::plan::DaemonRole;
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_core::sys::sysctl::{self, Key};
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use super::VipTrust;
 
@@ -32,7 +32,7 @@ impl Destinations {
 
 /// Returns true if this host has `backup_only`, and the sync daemons of a master.
 pub(super) fn is_only_forwarder() -> bool {
-    if !matches!(sysctl::read(&Key::path("net/ipv4/vs/backup_only")), Ok(Some(n)) if n != 0) {
+    if !IpvsSysctl::BackupOnly.is_on() {
         return false;
     }
     let Ok(mut client) = Client::open() else { return false };

@@ -11,6 +11,7 @@ use lvs_core::sys::output::Results;
 use lvs_core::sys::poll::Poll;
 use lvs_core::sys::{clock, file};
 use lvs_core::text::pluralize;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::tcpcheck::{Client, Request};
 
 use super::end_conditions::{Fate, Sample, Traffic, drops_connections_at_once};
@@ -26,12 +27,9 @@ use crate::commands::drain_wait::{
 };
 use crate::drain::evacuation::must_leave;
 use crate::sysctls::reset_after;
-use crate::sysctls::roll::{MOVE_REUSED_PORTS, Sysctls, is_off};
+use crate::sysctls::roll::Sysctls;
 use crate::table::backup_only::is_backup_only;
-use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
 
-/// The sysctl without which the kernel does not update its packet counters.
-const COUNT_PACKETS: &str = "net/ipv4/vs/run_estimation";
 /// How long the sysctls stay on after a removal, while the kernel drops the server's connections.
 const FLUSH_TIME: Duration = Duration::from_secs(2);
 
@@ -112,7 +110,7 @@ impl<'a> Evacuation<'a> {
     fn run(&self, sysctls: &mut Sysctls, timeout: Duration) -> Result<Sample> {
         let persistent = persistent_entries(&self.table);
         let has_sticky_clients = !persistent.is_disjoint(&self.entries);
-        if has_sticky_clients && is_off(MOVE_PERSISTENT_CLIENTS) {
+        if has_sticky_clients && IpvsSysctl::ExpireQuiescentTemplate.is_off() {
             let others = read_entries(&(&persistent - &self.entries))?;
             check_other_servers(&others).context("nothing is changed")?;
         }
@@ -136,15 +134,15 @@ impl<'a> Evacuation<'a> {
         has_sticky_clients: bool,
     ) -> Result<Sample> {
         let servers = &self.args.servers;
-        let mut traffic = Traffic::new(clock::now(), timeout, !is_off(COUNT_PACKETS));
+        let mut traffic = Traffic::new(clock::now(), timeout, !IpvsSysctl::RunEstimation.is_off());
         let mut wait = DrainWait::start(servers, timeout)?;
         loop {
             // A run of `sysctl --system` may turn them off meanwhile.
             if !self.may_loop {
-                sysctls.enable(MOVE_REUSED_PORTS)?;
+                sysctls.enable(IpvsSysctl::ExpireNodestConn)?;
             }
             if has_sticky_clients {
-                sysctls.enable(MOVE_PERSISTENT_CLIENTS)?;
+                sysctls.enable(IpvsSysctl::ExpireQuiescentTemplate)?;
             }
 
             // A daemon that does not respond may be restarting, which keeps its drains.
@@ -164,7 +162,8 @@ impl<'a> Evacuation<'a> {
     }
 
     fn sample(&self, sysctls: &Sysctls) -> Result<Sample> {
-        let is_sysctl_temporary = sysctls.is_temporary(MOVE_REUSED_PORTS) || reset_after::is_left_over()?;
+        let is_sysctl_temporary =
+            sysctls.is_temporary(IpvsSysctl::ExpireNodestConn) || reset_after::is_left_over()?;
         let mut sample = Sample::default();
         for (key, server) in read_entries(&self.entries)? {
             let fate = if self.may_loop {

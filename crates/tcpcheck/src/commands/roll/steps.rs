@@ -11,6 +11,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::output::Results;
 use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::tcpcheck::{Client, DrainOwner, Drained, Request, RollState, WARNING_PREFIX};
 
 use super::observation::{Failure, Settling, Verdict};
@@ -22,8 +23,7 @@ use crate::commands::drain::{ServersArgs, restore_sysctls, wait_for_all};
 use crate::commands::drain_wait::open_connections;
 use crate::error::UsageError;
 use crate::scale_out::by_vip::LocalVips;
-use crate::sysctls::roll::{MOVE_REUSED_PORTS, Sysctls};
-use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
+use crate::sysctls::roll::Sysctls;
 
 /// The pause before each count of the connections. The first lets handshakes finish, which the kernel counts as inactive.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -117,9 +117,9 @@ fn roll_all(
     }
     // From here on, a signal ends the current step instead of the process.
     let signals = Wait::start(Duration::from_secs(u32::MAX.into()))?;
-    sysctls.enable(MOVE_REUSED_PORTS)?;
+    sysctls.enable(IpvsSysctl::ExpireNodestConn)?;
     if plan.iter().any(|(_, state)| state.has_persistence) {
-        sysctls.enable(MOVE_PERSISTENT_CLIENTS)?;
+        sysctls.enable(IpvsSysctl::ExpireQuiescentTemplate)?;
     }
     let servers: Vec<Drained> = plan.iter().map(|(server, _)| *server).collect();
     let mut done = UpdatedServers::new(args.settle, args.strict);

@@ -6,8 +6,8 @@
 use std::io;
 use std::path::PathBuf;
 
-use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::sys::{file, netns, run_dir};
+use lvs_protocol::ipvs_sysctl::IpvsSysctl::SyncRefreshPeriod;
 
 /// Differs from the 4 that the manual suggests, so that an administrator's later setting is recognized.
 pub(in crate::peers) const SECONDS: i32 = 5;
@@ -42,19 +42,19 @@ impl Drop for RefreshPeriod {
 }
 
 fn change() -> io::Result<()> {
-    if sysctl::read(&key()).map_err(io::Error::other)? != Some(0) {
+    if SyncRefreshPeriod.read().map_err(io::Error::other)? != Some(0) {
         return Ok(());
     }
     if !is_marked() {
         file::replace_run_file(&marker()?, b"")?;
     }
-    sysctl::write(&key(), SECONDS).map_err(io::Error::other)
+    SyncRefreshPeriod.write(SECONDS).map_err(io::Error::other)
 }
 
 /// Undoes the change of this run or an earlier one. A value that someone else has set stays.
 pub(in crate::peers) fn restore() {
     if is_ours() {
-        if let Err(e) = sysctl::write(&key(), 0) {
+        if let Err(e) = SyncRefreshPeriod.write(0) {
             log::warn!("cannot restore net.ipv4.vs.sync_refresh_period: {e}");
             return;
         }
@@ -65,11 +65,7 @@ pub(in crate::peers) fn restore() {
 
 /// Returns true if this module has set the sysctl's current value.
 pub(super) fn is_ours() -> bool {
-    is_marked() && matches!(sysctl::read(&key()), Ok(Some(SECONDS)))
-}
-
-pub(super) fn key() -> Key {
-    Key::path("net/ipv4/vs/sync_refresh_period")
+    is_marked() && SyncRefreshPeriod.value() == Some(SECONDS)
 }
 
 fn is_marked() -> bool {

@@ -3,11 +3,10 @@
 use std::io::{self, Write};
 
 use lvs_core::sys::file::{self, Open};
-use lvs_core::sys::sysctl;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl::{SyncRefreshPeriod, SyncThreshold};
 
 use super::refresh_period;
 
-const THRESHOLD: &str = "/proc/sys/net/ipv4/vs/sync_threshold";
 /// A busy connection is reported again after this many seconds.
 const REFRESH_SECONDS: i32 = 4;
 /// With a period of 0 and a refresh period, the kernel ignores the threshold. It then holds this mark and the two
@@ -19,21 +18,19 @@ const LIMIT: u32 = 1 << BITS;
 /// Changes `sync_threshold` and `sync_refresh_period` until [`restore`] is called. A refresh period or extreme values that
 /// the administrator has chosen stay.
 pub(in crate::peers) fn change() -> io::Result<()> {
-    let period = sysctl::read(&refresh_period::key()).map_err(io::Error::other)?;
+    let period = SyncRefreshPeriod.read().map_err(io::Error::other)?;
     if period != Some(0) && !refresh_period::is_ours() {
         return Ok(());
     }
     let Some(marked) = mark(read()?) else { return Ok(()) };
     write([marked, 0])?;
-    sysctl::write(&refresh_period::key(), REFRESH_SECONDS).map_err(io::Error::other)
+    SyncRefreshPeriod.write(REFRESH_SECONDS).map_err(io::Error::other)
 }
 
 /// Undoes the change of this run or an earlier one. A threshold that someone else has set stays.
 pub(in crate::peers) fn restore() {
     let Some(original) = read().ok().and_then(unmark) else { return };
-    if let Err(e) =
-        sysctl::write(&refresh_period::key(), 0).map_err(io::Error::other).and_then(|()| write(original))
-    {
+    if let Err(e) = SyncRefreshPeriod.write(0).map_err(io::Error::other).and_then(|()| write(original)) {
         log::warn!("cannot restore net.ipv4.vs.sync_threshold after the handover: {e}");
     }
 }
@@ -47,13 +44,13 @@ fn unmark([marked, period]: [u32; 2]) -> Option<[u32; 2]> {
 }
 
 fn read() -> io::Result<[u32; 2]> {
-    let text = file::read_to_string(THRESHOLD)?;
+    let text = file::read_to_string(SyncThreshold.path())?;
     let numbers: Vec<u32> = text.split_whitespace().filter_map(|word| word.parse().ok()).collect();
     numbers.try_into().map_err(|_| io::ErrorKind::InvalidData.into())
 }
 
 fn write([threshold, period]: [u32; 2]) -> io::Result<()> {
-    Open::write().open(THRESHOLD)?.write_all(format!("{threshold} {period}").as_bytes())
+    Open::write().open(SyncThreshold.path())?.write_all(format!("{threshold} {period}").as_bytes())
 }
 
 #[cfg(test)]

@@ -11,8 +11,8 @@ use std::time::Duration;
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::ipvs::{ServerState, ServiceState};
-use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::time::Time;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use crate::peers::kernel::ipvs_table;
 use crate::peers::services::Site;
@@ -43,8 +43,7 @@ impl LocalTable {
             services.push((service, servers.into_iter().collect()));
         }
 
-        let setting = sysctl::read(&Key::path("net/ipv4/vs/expire_nodest_conn"));
-        Ok(Self { services, drops_entries: matches!(setting, Ok(Some(value)) if value != 0) })
+        Ok(Self { services, drops_entries: IpvsSysctl::ExpireNodestConn.is_on() })
     }
 
     fn servers(&self) -> impl Iterator<Item = (&ServiceState, &ServerState)> {

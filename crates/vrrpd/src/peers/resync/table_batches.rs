@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use lvs_core::ipvs::connection::parse;
 use lvs_core::ipvs::wire::sync::{Packer, Refresh};
-use lvs_core::sys::sysctl::{self, Key};
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use super::role::Scope;
 use crate::peers::kernel::listing::Listing;
@@ -26,10 +26,9 @@ pub(super) struct Transfer {
 impl Transfer {
     /// Starts a transfer of the connection table. `horizon` is the longest time until the next transfer.
     pub(super) fn open(scope: &Scope, site: Site, horizon: Duration) -> io::Result<Self> {
-        let persist_mode = sysctl::read(&Key::path("net/ipv4/vs/sync_persist_mode"));
         let refresh = Refresh::new(horizon)
             .extend_established(scope.is_sole_sender)
-            .templates_only(matches!(persist_mode, Ok(Some(mode)) if mode != 0));
+            .templates_only(IpvsSysctl::SyncPersistMode.is_on());
         let services = Services::read_all(site)?;
         Ok(Self { table: Listing::open()?, services, refresh, connections: 0 })
     }
