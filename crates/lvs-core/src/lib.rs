@@ -85,6 +85,8 @@ pub mod compatibility;
 pub mod conf;
 pub mod desired;
 pub mod draining;
+#[doc(hidden)]
+pub mod internal;
 pub mod ipvs;
 #[cfg(feature = "sys")]
 mod keepalived_in_scripts;

@@ -5,6 +5,7 @@
 pub mod clock;
 pub mod ethernet;
 pub mod file;
+pub(crate) mod kernel_version;
 pub mod lock;
 pub mod netlink;
 pub mod netns;

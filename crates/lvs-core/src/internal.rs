@@ -1,0 +1,6 @@
+//! Items that the commands of lvs-tools share. They are not part of the public API, and any release may change them.
+//!
+//! This module only re-exports. Each item is defined in a private module of the layer that it belongs to.
+
+#[cfg(feature = "sys")]
+pub use crate::sys::kernel_version::KernelVersion;
