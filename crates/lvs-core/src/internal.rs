@@ -2,5 +2,6 @@
 //!
 //! This module only re-exports. Each item is defined in a private module of the layer that it belongs to.
 
+pub use crate::ipvs::expiry::parse_for_sync;
 #[cfg(feature = "sys")]
 pub use crate::sys::kernel_version::KernelVersion;

@@ -9,6 +9,9 @@ use crate::addr::Endpoint;
 /// The path of the kernel's connection table.
 pub const PATH: &str = "/proc/net/ip_vs_conn";
 
+/// A longer time is that of an overdue timer: Linux 4.18 prints the negative difference as an unsigned number.
+const MAX_EXPIRES_SECS: u64 = 1 << 31;
+
 /// An entry of the connection table: a connection or a persistence template.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Connection<'a> {
@@ -22,10 +25,19 @@ pub struct Connection<'a> {
     pub server: Endpoint,
     /// The kernel's name of the state: `ESTABLISHED`, `SYN_RECV`, ...
     pub state: &'a str,
-    /// Seconds until the entry expires.
+    /// Seconds until the entry expires, or 0 if its timer is overdue.
     pub expires: u64,
     /// The persistence engine's name and its identifier for the client, such as a SIP Call-ID.
     pub engine: Option<(&'a str, &'a str)>,
+}
+
+impl Connection<'_> {
+    pub(super) fn with_overdue_as_0(mut self) -> Self {
+        if self.expires > MAX_EXPIRES_SECS {
+            self.expires = 0;
+        }
+        self
+    }
 }
 
 /// Reads the next line of the connection table into `line`. Returns `None` at the end.
@@ -41,6 +53,11 @@ pub fn next_line<'a>(list: &mut impl BufRead, line: &'a mut Vec<u8>) -> io::Resu
 
 /// Parses one line of the connection table. Returns `None` for the header and for malformed lines.
 pub fn parse(line: &str) -> Option<Connection<'_>> {
+    parse_as_listed(line).map(Connection::with_overdue_as_0)
+}
+
+/// Like [`parse`], but returns the time that the kernel has printed.
+pub(super) fn parse_as_listed(line: &str) -> Option<Connection<'_>> {
     let mut words = line.split_ascii_whitespace();
     let protocol = words.next()?;
     let mut endpoint = || Some(Endpoint { addr: address(words.next()?)?, port: hex16(words.next()?)? });
@@ -77,6 +94,16 @@ mod tests {
             calls.push(parse(&text).unwrap().engine.unwrap().1.to_owned());
         }
         assert_eq!(calls, ["\u{fffd}\u{fffd}(@host", "call-2"]);
+    }
+
+    #[test]
+    fn an_overdue_timer_has_no_time_left() {
+        for (listed, expires) in
+            [(119_u64, 119), (1 << 31, 1 << 31), (4_294_967_221, 0), (18_446_744_073_709_551, 0)]
+        {
+            let line = format!("TCP 0A000002 9C40 0A000001 0050 0A000003 0050 FIN_WAIT {listed}");
+            assert_eq!(parse(&line).unwrap().expires, expires);
+        }
     }
 
     proptest! {
