@@ -33,11 +33,18 @@ pub(crate) fn standard_input() -> Result<Vec<u8>, InputError> {
 
 /// Reads `input` to its end, within the size limits.
 pub(crate) fn whole(mut input: impl Read) -> Result<Vec<u8>, InputError> {
-    let mut text = Vec::new();
+    let (mut text, mut chunk) = (Vec::new(), Vec::new());
     let (mut number, mut start) = (1, 0);
     // JSON may be one line.
     let mut lines = None;
-    while input.by_ref().take(MAX_LINE_BYTES as u64).read_to_end(&mut text)? > 0 {
+    while input.by_ref().take(MAX_LINE_BYTES as u64).read_to_end(&mut chunk)? > 0 {
+        // Test first: one byte beyond the limit would double the buffer.
+        if text.len() + chunk.len() > MAX_INPUT_BYTES {
+            return Err(InputError::TooLarge);
+        }
+        text.try_reserve(chunk.len()).map_err(io::Error::from)?;
+        text.append(&mut chunk);
+
         let lines =
             *lines.get_or_insert_with(|| detect_format(&String::from_utf8_lossy(&text)) != InputFormat::Json);
         while let Some(length) = text[start..].iter().take(MAX_LINE_BYTES + 1).position(|b| *b == b'\n') {
@@ -45,9 +52,6 @@ pub(crate) fn whole(mut input: impl Read) -> Result<Vec<u8>, InputError> {
         }
         if lines && text.len() - start > MAX_LINE_BYTES {
             return Err(InputError::LineTooLong(number));
-        }
-        if text.len() > MAX_INPUT_BYTES {
-            return Err(InputError::TooLarge);
         }
     }
     Ok(text)

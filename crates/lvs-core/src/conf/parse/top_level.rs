@@ -56,6 +56,11 @@ pub(in crate::conf) fn config(
             .help("check that this is the right file and that it is complete");
     }
 
+    // The file is already refused, and its blocks would take the memory that the limit is meant to save.
+    if tree.has_too_many_words() {
+        statements.clear();
+    }
+
     let mut config = Config { files: sources.files.clone(), outline, ..Config::default() };
     // global_defs supplies defaults regardless of its position in the file.
     for s in statements.iter().filter(|s| s.key == "global_defs") {

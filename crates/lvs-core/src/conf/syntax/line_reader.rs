@@ -168,7 +168,7 @@ impl<'t> Reader<'_, 't> {
 
     /// Stops reading after too many words or syntax errors.
     fn check_limits(&mut self, place: Place) {
-        if self.builder.words() > MAX_WORDS {
+        if self.builder.has_too_many_words() {
             self.stop(place, &format!("{MAX_WORDS} words"));
         } else if self.builder.error_count() > MAX_SYNTAX_ERRORS {
             self.stop(place, &format!("{MAX_SYNTAX_ERRORS} unmatched braces or quotes"));

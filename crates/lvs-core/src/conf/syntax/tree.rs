@@ -3,7 +3,7 @@
 use super::Sources;
 use super::lexer::Word;
 use crate::conf::Place;
-use crate::conf::limits::MAX_BLOCK_DEPTH;
+use crate::conf::limits::{MAX_BLOCK_DEPTH, MAX_WORDS};
 
 /// A statement: its words and the extent of its block.
 #[derive(Clone, Copy, Debug)]
@@ -83,9 +83,9 @@ impl Builder {
         self.tree.nodes[node as usize].count += 1;
     }
 
-    /// Returns the number of words so far.
-    pub(crate) fn words(&self) -> usize {
-        self.tree.words.len()
+    /// Returns true if the words so far exceed their limit.
+    pub(crate) fn has_too_many_words(&self) -> bool {
+        self.tree.has_too_many_words()
     }
 
     /// Returns the number of syntax errors if the text ended here.
@@ -155,6 +155,11 @@ impl Builder {
 }
 
 impl Tree {
+    /// Returns true if the words exceed their limit.
+    pub(crate) fn has_too_many_words(&self) -> bool {
+        self.words.len() > MAX_WORDS
+    }
+
     /// Starts a statement and returns its index.
     fn begin(&mut self) -> u32 {
         let words = self.words.len() as u32;

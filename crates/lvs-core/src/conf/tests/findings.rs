@@ -89,6 +89,14 @@ fn keepalived_version_differences_cause_a_note() {
 }
 
 #[test]
+fn no_block_is_read_from_a_file_with_too_many_words() {
+    let addresses = "a b c d e f g h i j\n".repeat(410_000);
+    let (config, findings) = read(&format!("global_defs {{\nnotification_email {{\n{addresses}}}\n}}\n"));
+    assert!(findings.iter().any(|d| d.code == "too-large" && d.message.contains("words")), "{findings:?}");
+    assert_eq!((config.outline.known, config.global.mail.to.len()), (1, 0));
+}
+
+#[test]
 fn garbage_stops_the_reading_with_a_bounded_number_of_findings() {
     let long_definition = format!("~SEQ(i, 1, 900000) $B={}\n", "x".repeat(900_000));
     for text in [
