@@ -13,6 +13,7 @@ pub(crate) mod setup_warnings;
 mod table_entry;
 pub(crate) mod target_syntax;
 pub(crate) mod via_vip;
+pub(crate) mod zero_weight;
 
 pub(crate) use load::{
     disable_init_files, kubernetes_warning, load, notices, reserve_services_for_bad_rules,

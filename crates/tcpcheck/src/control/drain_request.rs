@@ -5,6 +5,7 @@ use lvs_core::text::pluralize;
 use lvs_protocol::tcpcheck::{DrainMode, Drained, RequestError, WARNING_PREFIX};
 
 use crate::config::service_names::name;
+use crate::config::zero_weight::has_fallback;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::Monitor;
 
@@ -125,7 +126,7 @@ fn quorum_warning(monitor: &Monitor, index: usize) -> Option<&'static str> {
 
 fn scheduler_warning(vs: &VirtualServer, mode: DrainMode) -> Option<&'static str> {
     match (vs.scheduler.as_str(), mode) {
-        ("dh", DrainMode::Graceful) => Some(
+        (scheduler, DrainMode::Graceful) if !has_fallback(scheduler) => Some(
             "scheduler dh has no fallback and refuses the clients that it hashes to a drained server; \
              --now sends them to other servers",
         ),

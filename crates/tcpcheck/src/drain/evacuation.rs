@@ -2,11 +2,13 @@
 
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
 
+use crate::config::zero_weight::{Cause, ZeroWeight};
+
 /// Returns true if weight 0 would strand clients: sticky ones, UDP flows, and those that `dh` refuses.
 ///
 /// In any other service the server stays, because a removal could move the clients of other servers.
 pub(crate) fn must_leave(key: &ServiceKey, scheduler: &str, is_persistent: bool) -> bool {
-    is_persistent || is_udp(key) || scheduler == "dh"
+    !ZeroWeight::of(key, scheduler, is_persistent).suffices_for(Cause::Evacuation)
 }
 
 /// Returns true if the service has only UDP flows, which the kernel counts as inactive connections.

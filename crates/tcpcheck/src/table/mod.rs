@@ -7,9 +7,8 @@
 pub(crate) mod backup_only;
 pub(crate) mod debounce;
 mod host_state;
-pub(crate) mod keep_connections;
 mod keep_sh_slots;
-mod quiescent;
+mod presence;
 mod read_host_state;
 pub(crate) mod reconcile;
 mod resync;

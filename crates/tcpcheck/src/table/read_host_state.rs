@@ -8,8 +8,9 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use super::host_state::HostState;
-use super::keep_connections::missing_roll_servers;
 use super::keep_sh_slots::drained_sh_services;
+use super::presence::missing_roll_servers;
+use crate::config::zero_weight::StickyClients;
 use crate::monitor::Monitor;
 
 impl HostState<'_> {
@@ -23,8 +24,10 @@ impl HostState<'_> {
                 ),
             }
         }
-        if !self.server_lists.is_empty() && !monitor.drains().of_rolls().is_empty() {
-            self.moves_persistent_clients = IpvsSysctl::ExpireQuiescentTemplate.is_on();
+
+        let has_roll = !self.server_lists.is_empty() && !monitor.drains().of_rolls().is_empty();
+        if has_roll && IpvsSysctl::ExpireQuiescentTemplate.is_on() {
+            self.sticky_clients = StickyClients::Move;
         }
     }
 }

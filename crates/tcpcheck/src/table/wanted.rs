@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 
 use super::host_state::HostState;
-use super::keep_connections::keep_connections;
 use super::keep_sh_slots::keep_sh_slots;
-use super::quiescent::{keep_failed_servers, remove_overdue_servers};
+use super::presence::decide_entries;
 use crate::monitor::Monitor;
 use crate::scale_out::mh_order::IdleWeights;
 
@@ -30,9 +29,7 @@ impl WantedTable {
         mut gone: BTreeSet<ServiceKey>,
         host: &HostState<'_>,
     ) -> Self {
-        remove_overdue_servers(monitor, &mut services);
-        keep_failed_servers(monitor, &mut services);
-        keep_connections(monitor, &mut services, host);
+        decide_entries(monitor, &mut services, host);
         keep_sh_slots(monitor, &mut services, host);
         if let Some(local_vips) = host.local_vips {
             local_vips.restrict(&mut services, &mut gone);

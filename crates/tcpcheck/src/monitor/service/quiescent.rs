@@ -1,22 +1,15 @@
-//! `--quiescent`: the services that it applies to, and what a weight of 0 means at a start.
+//! `--quiescent`: what a weight of 0 means at a start.
 
 use std::collections::BTreeSet;
 
 use lvs_core::conf::Config;
-use lvs_core::ipvs::table::{Protocol, Service, ServiceKey, Table};
+use lvs_core::ipvs::table::{ServiceKey, Table};
 
 use crate::config::build_checks::{ServerId, servers};
 use crate::config::entry_endpoint;
 use crate::config::options::Options;
+use crate::config::zero_weight::{Cause, StickyClients, ZeroWeight};
 use crate::monitor::lifecycle::initial_state::{SavedState, manually_edited};
-
-/// Returns true if weight 0 keeps all new clients of a service away from a server.
-///
-/// UDP flows and persistent clients would stay on it, and the scheduler `dh` would refuse the clients that it hashes to it.
-pub(crate) fn applies_to(key: &ServiceKey, service: &Service) -> bool {
-    let is_tcp = matches!(key, ServiceKey::Addr { protocol: Protocol::Tcp, .. });
-    is_tcp && service.persistence.is_none() && service.scheduler != "dh"
-}
 
 impl SavedState {
     /// Returns the servers that have weight 0 in the table `found` because they have failed.
@@ -37,7 +30,9 @@ impl SavedState {
             let is_idle_in = |key: &ServiceKey| {
                 let Some(entry) = found.services.get(key) else { return false };
                 let weight = entry.servers.get(&entry_endpoint(server, key)).map(|found| found.weight);
-                weight == Some(0) && applies_to(key, &entry.service)
+                weight == Some(0)
+                    && ZeroWeight::in_table(key, &entry.service)
+                        .suffices_for(Cause::Failure(StickyClients::Stay))
             };
             let has_other_cause = *server.weight == 0
                 || self.zero_weights_are_temporary

@@ -7,10 +7,10 @@ use lvs_core::desired::ServerHealth;
 use lvs_core::ipvs::table::Table;
 use lvs_core::time::Time;
 
-use super::quiescent::applies_to;
 use crate::config::build_checks::servers;
 use crate::config::options::Options;
 use crate::config::service_names::name;
+use crate::config::zero_weight::{Cause, StickyClients, ZeroWeight};
 use crate::monitor::event::seconds;
 use crate::monitor::{Monitor, MonitoredService};
 
@@ -59,7 +59,12 @@ pub(in crate::monitor) struct ResetTimers {
 impl ResetTimers {
     /// Updates the grace periods of a virtual server, whose services are in `want`.
     pub(super) fn settle(&mut self, service: &mut MonitoredService, want: &Table, options: &Options) {
-        let is_suitable = |key| want.services.get(key).is_some_and(|entry| applies_to(key, &entry.service));
+        let cause = Cause::Failure(StickyClients::Stay);
+        let is_suitable = |key| {
+            want.services
+                .get(key)
+                .is_some_and(|entry| ZeroWeight::in_table(key, &entry.service).suffices_for(cause))
+        };
         let quiesces = options.quiesces() && service.keys().iter().any(is_suitable);
         self.ends.remove(&service.index());
 

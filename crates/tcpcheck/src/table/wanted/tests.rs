@@ -25,6 +25,7 @@ use crate::checks::outcome::{Outcome, Reason};
 use crate::config::build_checks::servers;
 use crate::config::entry_endpoint;
 use crate::config::options::Options;
+use crate::config::zero_weight::StickyClients;
 use crate::monitor::SavedState;
 use crate::monitor::tests::config;
 use crate::monitor::tests::random_steps::{self, Step, any_step, file};
@@ -108,7 +109,11 @@ impl Director {
         let keys = services_to_list(&self.monitor, &desired);
         let host = HostState {
             server_lists: keys.into_iter().map(|key| (key, self.kernel.list(key))).collect(),
-            moves_persistent_clients: self.moves_persistent_clients,
+            sticky_clients: if self.moves_persistent_clients {
+                StickyClients::Move
+            } else {
+                StickyClients::Stay
+            },
             local_vips: (self.mode == Mode::ByVip).then_some(&self.local_vips),
             is_announcing: self.mode == Mode::Announce,
             is_stopping: false,
