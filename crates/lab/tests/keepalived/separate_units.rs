@@ -86,7 +86,7 @@ fn reload_and_crash(host: &Host) {
 }
 
 #[test]
-fn sandbox_lets_tcpcheck_set_only_the_sysctl_of_reset_after() {
+fn sandbox_lets_tcpcheck_set_only_the_sysctls_of_reset_after() {
     let host = router("");
     systemd::prepare(&host);
     let sandbox = include_str!("../../../../systemd/sandbox/tcpcheck.conf");
@@ -98,7 +98,9 @@ fn sandbox_lets_tcpcheck_set_only_the_sysctl_of_reset_after() {
     let _systemd = systemd::boot(&host, "basic.target");
     systemd::wait_until_up(&host);
 
-    ok(&host, "systemctl start set@expire_nodest_conn");
-    assert_eq!(ok(&host, "cat /proc/sys/net/ipv4/vs/expire_nodest_conn"), "1\n");
+    for name in ["expire_nodest_conn", "expire_quiescent_template"] {
+        ok(&host, &format!("systemctl start set@{name}"));
+        assert_eq!(ok(&host, &format!("cat /proc/sys/net/ipv4/vs/{name}")), "1\n");
+    }
     assert_ne!(systemd::run(&host, "systemctl start set@sloppy_tcp").status, 0);
 }

@@ -54,7 +54,8 @@ fn assert_lossless(site: &Site) {
         pause(10 * SECONDS);
         stop.store(true, Ordering::Relaxed);
     });
-    assert_eq!(sysctls(&site.director), before);
+    // With `--reset-after`, one stays on until the server's closed connections have expired.
+    wait(180 * SECONDS, "the previous sysctls", || sysctls(&site.director) == before);
 }
 
 #[test]

@@ -4,13 +4,14 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::net::TcpStream;
 
 use lab::fixtures::units::write_options;
-use lab::{Daemon, Host, SECONDS, wait};
+use lab::{Daemon, Host, SECONDS, pause, wait};
 
 use crate::options_file::{CHECKS, ROUTER, start};
 use crate::site::{FILE, Site, web};
-use crate::web_site::{WATCH, WebSite};
+use crate::web_site::{WATCH, WebSite, serve_pages};
 
 const SYSCTL: &str = "/proc/sys/net/ipv4/vs/expire_nodest_conn";
+const TEMPLATE_SYSCTL: &str = "/proc/sys/net/ipv4/vs/expire_quiescent_template";
 const KEEPALIVED_CONF: &str = "
 virtual_server 10.0.0.100 80 {
     protocol TCP
@@ -27,6 +28,35 @@ virtual_server 10.0.0.100 80 {
 
 fn is_sysctl_on(host: &Host) -> bool {
     host.ok(&["cat", SYSCTL]).trim() == "1"
+}
+
+/// Returns the values of `expire_nodest_conn` and `expire_quiescent_template`.
+fn sysctls(host: &Host) -> [bool; 2] {
+    [SYSCTL, TEMPLATE_SYSCTL].map(|path| host.read(path).trim() == "1")
+}
+
+#[track_caller]
+fn expect_sysctls(host: &Host, expected: [bool; 2]) {
+    wait(30 * SECONDS, &format!("the sysctls {expected:?}"), || sysctls(host) == expected);
+}
+
+/// Returns a site whose director holds the VIP. With `is_sticky`, its service is persistent.
+fn site_with_vip(is_sticky: bool) -> WebSite {
+    let site = WebSite::new();
+    site.director.ok("ip address add 10.0.0.100/32 dev ens192");
+    if is_sticky {
+        site.director.write(FILE, &web(&[(1, 1), (2, 1)]).replace("-s wrr", "-s wrr -p 600"));
+    }
+    site
+}
+
+/// Opens one connection to each server, from two clients.
+fn connect_to_both(site: &WebSite) -> (Host, [TcpStream; 2]) {
+    let other = site.lab.host("other", &["10.0.0.51/24"]);
+    let connect = |host: &Host| host.on_net(|| TcpStream::connect("10.0.0.100:80").expect("a connection"));
+    let pool = [connect(&site.client), connect(&other)];
+    assert_eq!(errors(&pool), []);
+    (other, pool)
 }
 
 fn watch(host: &Host, options: &str) -> Daemon {
@@ -51,20 +81,94 @@ fn errors(pool: &[TcpStream]) -> Vec<ErrorKind> {
 
 #[test]
 fn pool_keeps_its_connections_until_the_time_is_over() {
-    let site = WebSite::new();
-    site.director.ok("ip address add 10.0.0.100/32 dev ens192");
-    let daemon = site.start(&format!("{WATCH} --reset-after 10s"));
-    let connect = || TcpStream::connect("10.0.0.100:80").expect("a connection");
-    let pool = site.client.on_net(|| [connect(), connect()]);
+    for is_sticky in [false, true] {
+        let site = site_with_vip(is_sticky);
+        let daemon = site.start(&format!("{WATCH} --reset-after 10s"));
+        let (_other, pool) = connect_to_both(&site);
+        let rules = site.director.ok("ipvsctl -Sn");
+        assert_eq!(sysctls(&site.director), [false, false]);
 
+        site.fail_page(2);
+        site.expect(&[(1, 1), (2, 0)]);
+        expect_sysctls(&site.director, [true, is_sticky]);
+        assert_eq!(errors(&pool), []);
+
+        daemon.wait_for_line("resetting the connections of 10.0.0.2:80", 15 * SECONDS);
+        site.expect(&[(1, 1)]);
+        expect_sysctls(&site.director, [false, false]);
+        assert_eq!(errors(&pool), [ErrorKind::ConnectionReset]);
+        assert_eq!(site.director.ok("ipvsctl -Sn"), rules);
+        assert!(!daemon.log().contains("net.ipv4.vs"), "{}", daemon.log());
+    }
+}
+
+#[test]
+fn sysctls_end_with_the_fault_even_after_a_kill_unless_the_admin_has_set_them() {
+    let site = site_with_vip(true);
+    let command = format!("{WATCH} --reset-after 10m");
+    let mut daemon = site.start(&command);
+    let (_other, pool) = connect_to_both(&site);
+
+    for is_set in [false, true] {
+        for path in [SYSCTL, TEMPLATE_SYSCTL] {
+            site.director.ok(&["sh", "-c", &format!("echo {} >{path}", u8::from(is_set))]);
+        }
+        site.fail_page(2);
+        site.expect(&[(1, 1), (2, 0)]);
+        expect_sysctls(&site.director, [true, true]);
+
+        daemon.kill();
+        daemon = site.start(&command);
+        site.expect(&[(1, 1), (2, 0)]);
+        assert_eq!(sysctls(&site.director), [true, true]);
+
+        site.repair_page(2);
+        site.expect(&[(1, 1), (2, 1)]);
+        pause(10 * SECONDS);
+        assert_eq!(sysctls(&site.director), [is_set, is_set]);
+        assert_eq!(errors(&pool), []);
+    }
+}
+
+#[test]
+fn failure_does_not_move_the_sticky_clients_of_a_drained_server() {
+    let site = site_with_vip(true);
+    let daemon = site.start(&format!("{WATCH} --reset-after 10m"));
+    let _connections = connect_to_both(&site);
+    let (spare, _) = site.lab.real_server("r3", &["10.0.0.3/24"], "10.0.0.100", &[]);
+    let _nginx = serve_pages(&spare);
+    site.director.ok("ipvsctl -a -t 10.0.0.100:80 -r 10.0.0.3 -g");
+    site.expect(&[(1, 1), (2, 1), (3, 1)]);
+
+    site.director.ok("tcpcheck drain 10.0.0.1");
     site.fail_page(2);
-    site.expect(&[(1, 1), (2, 0)]);
-    assert_eq!(errors(&pool), []);
 
-    daemon.wait_for_line("resetting the connections of 10.0.0.2:80", 15 * SECONDS);
-    site.expect(&[(1, 1)]);
-    assert_eq!(errors(&pool), [ErrorKind::ConnectionReset]);
-    assert_eq!(site.director.ok("ipvsctl -Sn"), web(&[(1, 1), (2, 1)]));
+    daemon.wait_for_line("resetting the connections of 10.0.0.2:80", 30 * SECONDS);
+    site.expect(&[(1, 0), (3, 1)]);
+    assert!(!sysctls(&site.director)[1]);
+}
+
+#[test]
+fn deleted_server_loses_its_connections_only_if_it_does_not_return() {
+    for program in ["ipvsctl", "ipvsadm"] {
+        let site = site_with_vip(true);
+        let _daemon = site.start(&format!("{WATCH} --reset-after 30s"));
+        let (_other, pool) = connect_to_both(&site);
+        let server = "-t 10.0.0.100:80 -r 10.0.0.2";
+
+        site.director.ok(&format!("{program} -d {server}"));
+        pause(3 * SECONDS);
+        site.director.ok(&format!("{program} -a {server} -g"));
+        pause(20 * SECONDS);
+        assert_eq!((errors(&pool), sysctls(&site.director)), (vec![], [false, false]), "{program}");
+
+        site.director.ok(&format!("{program} -d {server}"));
+        expect_sysctls(&site.director, [true, false]);
+        assert_eq!(errors(&pool), [ErrorKind::ConnectionReset], "{program}");
+
+        site.director.ok(&format!("{program} -a {server} -g"));
+        expect_sysctls(&site.director, [false, false]);
+    }
 }
 
 #[test]
@@ -87,7 +191,6 @@ fn restart_gives_no_clients_to_a_failed_server() {
         site.fail(1);
         site.expect(&[(1, 0), (2, 1)]);
         daemon.kill();
-        assert!(is_sysctl_on(&site.director));
 
         let _daemon = watch(&site.director, &plain);
         assert_eq!(site.weights(), [(2, 1)], "{source}");
@@ -101,13 +204,15 @@ fn lvs_apply_adds_and_drops_the_option_and_restores_the_previous_value() {
     let host = &site.director;
     write_options(host, CHECKS, ROUTER);
     let _daemons = start(&site);
+    let _connections = connect_to_both(&site);
+    host.ok("tcpcheck drain 10.0.0.1");
 
     for was_on in [false, true] {
         host.ok(&format!("sysctl -w net.ipv4.vs.expire_nodest_conn={}", u8::from(was_on)));
         for (option, expected) in [("--reset-after 30s", true), ("--reset-after 0", true), ("", was_on)] {
             write_options(host, &format!("{CHECKS} {option}"), ROUTER);
             host.ok("lvs-apply --strict");
-            assert_eq!(is_sysctl_on(host), expected, "with '{option}'");
+            expect_sysctls(host, [expected, false]);
         }
     }
 }
@@ -118,8 +223,17 @@ fn roll_and_option_never_switch_the_sysctl_off_for_each_other() {
     let host = &site.director;
     write_options(host, CHECKS, ROUTER);
     let _daemons = start(&site);
-    host.script("/etc/update", &format!("vrrpd reload --all && grep -x 1 {SYSCTL}"));
-    let roll = "tcpcheck roll --settle 1s 10.0.0.1 -- /etc/update";
+    let _connections = connect_to_both(&site);
+    host.script("/etc/update", &format!("vrrpd reload --all && sleep 10 && grep -x 1 {SYSCTL}"));
+    let roll = "tcpcheck roll --grace 1s --settle 1s 10.0.0.1 -- /etc/update";
+
+    // A connection of another service makes the daemon need the sysctl beyond the roll.
+    let backup = "-t 10.0.0.100:8080 -r 10.0.0.2:80 -m";
+    host.write(FILE, &format!("{}-A -t 10.0.0.100:8080\n-a {backup}\n", host.read(FILE)));
+    host.ok("tcpcheck reload");
+    let attempt = || TcpStream::connect_timeout(&([10, 0, 0, 100], 8080).into(), SECONDS);
+    drop(site.client.on_net(attempt));
+    host.write(FILE, &host.read(FILE).replace(backup, &format!("{backup} -w 0")));
 
     write_options(host, &format!("{CHECKS} --reset-after 30s"), ROUTER);
     host.ok(roll);
@@ -127,27 +241,38 @@ fn roll_and_option_never_switch_the_sysctl_off_for_each_other() {
 
     write_options(host, CHECKS, ROUTER);
     host.ok(roll);
-    wait(30 * SECONDS, "the previous value", || !is_sysctl_on(host));
+    expect_sysctls(host, [false, false]);
 }
 
 #[test]
 fn sysctl_stays_on_despite_other_programs() {
-    let site = Site::new(&web(&[(1, 1), (2, 1)]));
+    let site = site_with_vip(false);
     let host = &site.director;
-    let _first = site.watch("--reset-after 30s");
+    let _first = site.start(&format!("{WATCH} --reset-after 30s"));
+    let _connections = connect_to_both(&site);
+    host.ok("tcpcheck drain 10.0.0.1");
+    expect_sysctls(host, [true, false]);
 
     host.write("/run/other.conf", &KEEPALIVED_CONF.replace("10.0.0.100", "10.0.0.200"));
     let _second = watch(host, "--ipvs --config /run/other.conf");
     assert!(is_sysctl_on(host));
 
     host.ok("sysctl -w net.ipv4.vs.expire_nodest_conn=0");
-    wait(30 * SECONDS, "the sysctl", || is_sysctl_on(host));
+    expect_sysctls(host, [true, false]);
 }
 
 #[test]
-fn read_only_sysctl_costs_a_warning_with_the_command() {
-    let site = Site::new(&web(&[(1, 1), (2, 1)]));
+fn read_only_sysctls_cost_a_warning_each_and_strand_no_sticky_client() {
+    let site = site_with_vip(true);
     site.director.ok("mount --bind -o ro /proc/sys /proc/sys");
-    let log = site.watch("--reset-after 30s").log();
-    assert_eq!(log.matches("sysctl -w net.ipv4.vs.expire_nodest_conn=1").count(), 1, "{log}");
+    let daemon = site.start(&format!("{WATCH} --reset-after 10m"));
+    let _connections = connect_to_both(&site);
+
+    site.fail_page(2);
+    site.expect(&[(1, 1)]);
+
+    let log = daemon.log();
+    for warning in ["sysctl -w net.ipv4.vs.expire_nodest_conn=1", "expire_quiescent_template is read-only"] {
+        assert_eq!(log.matches(warning).count(), 1, "{log}");
+    }
 }

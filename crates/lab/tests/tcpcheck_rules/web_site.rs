@@ -28,11 +28,7 @@ impl WebSite {
         let servers = [1, 2].map(|n| {
             let (host, _) =
                 lab.real_server(&format!("r{n}"), &[&format!("10.0.0.{n}/24")], "10.0.0.100", &[]);
-            host.write("/etc/site.conf", NGINX);
-            let nginx = host.spawn("nginx -e stderr -c /etc/site.conf");
-            wait(10 * SECONDS, "nginx listens", || {
-                host.on_net(|| TcpStream::connect("127.0.0.1:80").is_ok())
-            });
+            let nginx = serve_pages(&host);
             (host, nginx)
         });
         Self { client: lab.host("client", &["10.0.0.50/24"]), director, servers, lab }
@@ -56,8 +52,20 @@ impl WebSite {
         self.server(server).write("/run/unhealthy", "");
     }
 
+    pub(crate) fn repair_page(&self, server: usize) {
+        self.server(server).ok("rm /run/unhealthy");
+    }
+
     #[track_caller]
     pub(crate) fn expect(&self, wanted: &[(u8, u32)]) {
         wait(30 * SECONDS, &format!("the weights {wanted:?}"), || weights(&self.director) == wanted);
     }
+}
+
+/// Starts the web server of a real server.
+pub(crate) fn serve_pages(host: &Host) -> Daemon {
+    host.write("/etc/site.conf", NGINX);
+    let nginx = host.spawn("nginx -e stderr -c /etc/site.conf");
+    wait(10 * SECONDS, "nginx listens", || host.on_net(|| TcpStream::connect("127.0.0.1:80").is_ok()));
+    nginx
 }

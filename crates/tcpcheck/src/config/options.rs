@@ -7,6 +7,7 @@ use std::time::Duration;
 use lvs_core::compatibility::Compatibility;
 
 use crate::checks::hold_down::HoldDown;
+use crate::config::zero_weight::StickyClients;
 
 /// The flags of `tcpcheck watch` that affect checks and weights.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,6 +46,15 @@ impl Options {
     /// Returns true if a failed server gets weight 0, for a time or for its whole outage.
     pub(crate) fn quiesces(&self) -> bool {
         self.quiescent || self.reset_after.is_some_and(|time| !time.is_zero())
+    }
+
+    /// Returns what the sticky clients of a failed server do while it has weight 0.
+    pub(crate) fn sticky_clients_after_failure(&self) -> StickyClients {
+        if self.reset_after.is_some_and(|time| !time.is_zero()) {
+            StickyClients::Move
+        } else {
+            StickyClients::Stay
+        }
     }
 
     /// Returns the options that decide health and weights, each as one word in a fixed spelling.

@@ -12,14 +12,15 @@ use crate::compat::log_lines;
 use crate::control::status_json::silent_vip;
 use crate::monitor::event::{Event, EventKind};
 use crate::scale_out::announce_interface::Announcer;
-use crate::table::{HostState, WantedTable};
+use crate::table::{HostState, KernelTable, WantedTable};
 
 impl Daemon {
     /// Returns when [`Self::apply_changes`] should run next.
     pub(super) fn changes_due(&self) -> Option<Time> {
         let has_changes =
             self.monitor.has_changes() || self.announcer.as_ref().is_some_and(Announcer::is_complete);
-        self.debounce.due(has_changes, self.table.as_ref().map(|table| table.next_resync))
+        let changes = self.debounce.due(has_changes, self.table.as_ref().map(|table| table.next_resync));
+        [changes, self.table.as_ref().and_then(KernelTable::sysctls_due)].into_iter().flatten().min()
     }
 
     /// Writes the monitor's pending changes to the table, then reports its events.
@@ -45,6 +46,7 @@ impl Daemon {
             printed = self.notify.prints_table().then(|| (wanted.services.clone(), wanted.gone.clone()));
             self.write_table(wanted, now);
         }
+        self.update_sysctls(now);
 
         if vips_changed {
             self.announce(now);
@@ -87,6 +89,7 @@ impl Daemon {
         if let Some(table) = &mut self.table {
             table.set_order(self.monitor.order(), wanted.idle_weights);
             table.apply(wanted.services, &wanted.gone, now);
+            table.writer().sysctls.request_update(now);
         }
     }
 
@@ -101,6 +104,7 @@ impl Daemon {
                 None => self.adopt_manual_edits(changes),
             });
         }
+        table.writer().sysctls.request_update(now);
         self.table = Some(table);
         self.announce(now);
     }

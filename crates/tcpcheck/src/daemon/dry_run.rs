@@ -12,6 +12,7 @@ use super::served_vips_file::vip;
 use crate::config::build_checks::{ServerId, servers};
 use crate::config::options::Options;
 use crate::config::service_names::name;
+use crate::config::zero_weight::StickyClients;
 use crate::monitor::{Monitor, SavedState};
 use crate::scale_out::announce_interface::announced_on;
 use crate::scale_out::by_vip::LocalVips;
@@ -81,7 +82,9 @@ fn print_flags(options: &Options, out: &mut impl Write) -> io::Result<()> {
     if let Some(percent) = options.brake_percent {
         writeln!(out, "# brake: at most {percent} % of the real servers of a virtual server are taken out")?;
     }
-    if options.quiesces() {
+    if options.sticky_clients_after_failure() == StickyClients::Move {
+        writeln!(out, "# quiescent: a failed server of a TCP service gets weight 0")?;
+    } else if options.quiesces() {
         writeln!(out, "# quiescent: a failed server of a TCP service without persistence gets weight 0")?;
     }
     if let Some(time) = options.reset_after {

@@ -41,7 +41,6 @@ use crate::rules::Rules;
 use crate::scale_out::announce_interface::Announcer;
 use crate::scale_out::by_vip::LocalVips;
 use crate::scale_out::sync_daemon_rules;
-use crate::sysctls::reset_after::ResetSysctl;
 use crate::table::KernelTable;
 use crate::table::debounce::Debounce;
 
@@ -74,7 +73,6 @@ pub(crate) struct Daemon {
     pub(super) rules: Option<Rules>,
     pub(super) rules_file: RulesFileReader,
     pub(super) checksums: ChecksumPublisher,
-    pub(super) reset_sysctl: ResetSysctl,
     pub(super) debounce: Debounce,
     pub(super) notify: Notifications,
     /// The control socket, metrics listener, signals and background reload.
@@ -163,7 +161,6 @@ impl Daemon {
             table,
             rules,
             rules_file: RulesFileReader::default(),
-            reset_sysctl: ResetSysctl::default(),
             debounce: Debounce::default(),
             notify,
             runtime,
@@ -268,12 +265,6 @@ impl Daemon {
             .reconcile(sync_daemon_rules::wanted(self.monitor.config()).filter(|_| self.announcer.is_some()));
     }
 
-    pub(super) fn reconcile_reset_sysctl(&mut self) {
-        if self.table.is_some() {
-            self.reset_sysctl.reconcile(self.args.reset_after.is_some());
-        }
-    }
-
     pub(super) fn set_timeouts(&mut self) {
         let wanted = self.monitor.config().global.timeouts.map(|t| *t);
         if let Some(table) = &mut self.table {
@@ -321,7 +312,6 @@ impl Daemon {
             self.finish_file_comparison(now);
         }
         if self.table.as_ref().is_some_and(|table| table.next_resync <= now) {
-            self.reconcile_reset_sysctl();
             match self.rules {
                 Some(_) => self.resync_under_lock(now),
                 None => self.resync(now),

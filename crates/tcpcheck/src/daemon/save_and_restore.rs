@@ -127,7 +127,7 @@ impl Daemon {
         if let Err(e) = table.owner.renew(self.monitor.all_keys().collect()) {
             log::error!("the daemon's lock file was deleted and cannot be recreated: {e}");
         }
-        self.reset_sysctl.restore_files();
+        table.writer().sysctls.restore_files();
         if let Some(rules) = &mut self.rules {
             rules.restore_files();
         }

@@ -34,6 +34,7 @@ impl Daemon {
                 _ => table.apply(Table::default(), &services, clock::now()),
             }
             table.set_timeouts(None);
+            table.writer().sysctls.release();
             self.notify.run_omega(config, self.monitor.services(), clock::now());
             // Save an empty list of owned services, so that the next start removes none.
             let path = table.state_file.clone();
@@ -45,7 +46,6 @@ impl Daemon {
             if let Err(e) = state_file::save(&path, state, HostChanges::default()) {
                 log::error!("{}: {e}", path.display());
             }
-            self.reset_sysctl.reconcile(false);
             self.publish_nothing_served(clock::now());
         }
         self.notify.finish();

@@ -47,6 +47,7 @@ use crate::notify::events_output::EventOutput;
 use crate::rules::{self, HostServices, Rules};
 use crate::scale_out::by_vip::LocalVips;
 use crate::scale_out::mh_order::sort_mh_servers;
+use crate::table::Writer;
 use crate::table::backup_only::disable_forwarding_until_master;
 use crate::table::reconcile::Reconciler;
 use crate::table::{KernelTable, state_file};
@@ -205,10 +206,15 @@ fn open_table(args: &WatchArgs, config: &Config) -> anyhow::Result<(KernelTable,
         Ok(owner)
     })?;
     disable_forwarding_until_master(config, &mut client);
+
+    let mut writer = Writer::new(client);
     if args.announce.is_some() {
-        sort_mh_servers(&mut client, &found);
+        let ops = sort_mh_servers(&mut writer.client, &found);
+        // If a server cannot be added again, the first resync restores it.
+        writer.apply(&ops);
     }
-    let reconciler = Reconciler::new(client, found.clone());
+
+    let reconciler = Reconciler::new(writer, found.clone());
     let state_file = run_file(owner.place, ".json")?;
     let mut table = KernelTable::new(reconciler, owner, args.resync, state_file);
     if args.rules.is_some() {
@@ -251,7 +257,7 @@ impl Daemon {
         self.notify.configure(self.monitor.config());
         self.args.metrics_listen.into_iter().for_each(|address| self.runtime.listen_for_metrics(address));
         self.set_timeouts();
-        self.reconcile_reset_sysctl();
+        self.configure_sysctls(now);
         self.watch_addresses(now);
         self.begin_announcing();
         self.defer_new_mh_services(now);

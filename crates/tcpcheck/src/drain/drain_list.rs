@@ -87,9 +87,19 @@ impl DrainList {
     /// Returns the drain mode of a real server in one virtual server, whose IPVS services are `keys`.
     pub fn mode_in(&self, vs: &VirtualServer, keys: &[ServiceKey], endpoint: Endpoint) -> Option<DrainMode> {
         let mode = self.mode(endpoint)?;
-        let has_left = self.evacuated.iter().any(|one| one.selects(endpoint))
+        let has_left = self.is_evacuated(endpoint)
             && keys.iter().any(|key| must_leave(key, &vs.scheduler, vs.persistence.is_some()));
         Some(if has_left { DrainMode::Now } else { mode })
+    }
+
+    /// Returns true if the evacuation of a real server has finished.
+    pub fn is_evacuated(&self, endpoint: Endpoint) -> bool {
+        selects(&self.evacuated, endpoint)
+    }
+
+    /// Returns true if a roll has drained a real server.
+    pub fn is_rolled(&self, endpoint: Endpoint) -> bool {
+        selects(&self.of_rolls, endpoint)
     }
 
     /// Returns true if a real server is drained.
@@ -193,6 +203,10 @@ impl DrainList {
 }
 
 /// Formats the list with one entry per line.
+fn selects(entries: &BTreeSet<Drained>, endpoint: Endpoint) -> bool {
+    entries.contains(&Drained::Server(endpoint)) || entries.contains(&Drained::Host(endpoint.addr))
+}
+
 impl fmt::Display for DrainList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.modes.iter().try_for_each(|(server, mode)| match mode {

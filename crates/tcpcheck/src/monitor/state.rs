@@ -21,6 +21,7 @@ use crate::config::build_checks::{CheckKey, ServerId};
 use crate::config::options::{FailOpen, Options};
 use crate::config::server_order::ServerOrder;
 use crate::config::service_names::name;
+use crate::config::zero_weight::StickyClients;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::check::attempts::Attempts;
 use crate::monitor::check::provisional_checks::SameCheck;
@@ -107,6 +108,11 @@ impl Monitor {
     /// Returns true with `--reset-after`.
     pub(crate) fn resets_connections(&self) -> bool {
         self.options.reset_after.is_some()
+    }
+
+    /// Returns what the sticky clients of a failed server do while it has weight 0.
+    pub(crate) fn sticky_clients_after_failure(&self) -> StickyClients {
+        self.options.sticky_clients_after_failure()
     }
 
     /// Changes `--reset-after`. The reload that follows applies it to all services.

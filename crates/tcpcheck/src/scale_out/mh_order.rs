@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 
 use lvs_core::addr::Endpoint;
-use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::op_list::OpList;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{Server, ServiceKey, Table};
@@ -85,21 +84,21 @@ fn add_in_order(
     }
 }
 
-/// Sorts the servers of existing `mh` services, because their order determines which server a client gets.
-pub(crate) fn sort_mh_servers(client: &mut Client, found: &Table) {
+/// Returns the operations that sort the servers of existing `mh` services. Their order determines which server a client gets.
+pub(crate) fn sort_mh_servers(client: &mut Client, found: &Table) -> Vec<Op> {
+    let mut ops = Vec::new();
     let hashed = found.services.iter().filter(|(_, entry)| entry.service.is_consistent());
     for (key, entry) in hashed {
         let mut listed = Vec::new();
         if client.servers(key, |s| listed.push(s.endpoint)).is_err() {
-            return;
+            break;
         }
         let known = |endpoint| Some((endpoint, *entry.servers.get(&endpoint)?));
-        let moved = misplaced(&listed).into_iter().filter_map(known);
-        let ops: Vec<_> =
-            moved.flat_map(|(e, server)| [Op::DelServer(*key, e), Op::AddServer(*key, e, server)]).collect();
-        // If a server cannot be added again, the first resync restores it.
-        client.apply(&ops);
+        for (endpoint, server) in misplaced(&listed).into_iter().filter_map(known) {
+            ops.extend([Op::DelServer(*key, endpoint), Op::AddServer(*key, endpoint, server)]);
+        }
     }
+    ops
 }
 
 #[cfg(test)]

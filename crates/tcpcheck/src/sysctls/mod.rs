@@ -1,7 +1,10 @@
 //! The IPVS sysctls that tcpcheck turns on and restores.
 //!
-//! [`roll`] holds them for one roll or evacuation, and [`reset_after`] for as long as a daemon has that option.
-//! Neither turns off what the other still needs.
+//! [`roll`] holds them for one roll or evacuation. [`reset_after`] holds a [`lease`] for as long as [`demand`] and
+//! [`orphans`] find it necessary. Neither turns off what the other still needs.
 
+pub(crate) mod demand;
+pub(crate) mod lease;
+mod orphans;
 pub(crate) mod reset_after;
 pub(crate) mod roll;

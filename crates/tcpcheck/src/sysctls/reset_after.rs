@@ -1,138 +1,220 @@
-//! `--reset-after`: keeps the sysctl `expire_nodest_conn` on, and restores it once no daemon has that option.
-//!
-//! The sysctl belongs to the whole network namespace. Each daemon that needs it holds a shared lock, and a marker
-//! file records that it was off before. A stop leaves it on, like the table.
+//! `--reset-after`: reads what [`demand`] needs from the kernel, and sets the two sysctls.
 
-use std::io;
-use std::path::PathBuf;
+use std::collections::BTreeSet;
+use std::time::Duration;
 
-use anyhow::{Context, Result};
-use lvs_core::sys::file::{self, Open};
-use lvs_core::sys::lock::Lock;
-use lvs_core::sys::sysctl::{self, Key};
-use lvs_protocol::ipvs_sysctl::IpvsSysctl;
+use lvs_core::internal::KernelVersion;
+use lvs_core::ipvs::load::Ops;
+use lvs_core::ipvs::table::Table;
+use lvs_core::sys::clock;
+use lvs_core::sys::netlink::ipvs::Client;
+use lvs_core::time::Time;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl::{ExpireNodestConn, ExpireQuiescentTemplate};
 use lvs_protocol::sysctl_command::set_permanently;
 
-use crate::config::run_file;
-use crate::sysctls::roll;
+use super::demand::{self, Entry, IdleServer, TemplateSysctl, UnhealthyServers};
+use super::lease::Lease;
+use super::orphans::{Deletions, FLUSH_TIME, Orphans};
+use super::roll;
 
-const NAME: &str = IpvsSysctl::ExpireNodestConn.name();
+/// The time between two updates while a sticky server is down. On a backup, its templates can arrive at any time.
+const STICKY_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The time between two updates while another server has weight 0.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// After an update, this many times its duration passes before the next. That bounds the cost in a large table.
+const BACKOFF_FACTOR: u32 = 20;
+/// The kernel's default timeout of an open TCP connection, which is its longest.
+const DEFAULT_LIFETIME: Duration = Duration::from_secs(900);
 
-/// One daemon's use of the sysctl.
-#[derive(Default)]
-pub(crate) struct ResetSysctl {
-    lock: Option<Lock>,
-    /// True if the marker file should exist.
-    was_off: bool,
-    has_warned: bool,
+/// The sysctls that depend on the table of a daemon.
+pub(crate) struct ResetSysctls {
+    is_enabled: bool,
+    nodest: Lease,
+    template: Lease,
+    orphans: Orphans,
+    /// True if the kernel drops the connections of a removed server at once.
+    flushes: bool,
+    due: Option<Time>,
+    earliest_update: Time,
+    has_checked_template: bool,
 }
 
-impl ResetSysctl {
-    /// Turns the sysctl on, or restores it. Only the first of consecutive errors is logged.
-    pub(crate) fn reconcile(&mut self, is_needed: bool) {
-        let result = if is_needed { self.enable() } else { self.release() };
-        match &result {
-            Err(e) if !self.has_warned => log::warn!("{e:#}"),
-            _ => {}
-        }
-        self.has_warned = result.is_err();
-    }
-
-    /// Recreates the files after a deletion. The next [`Self::reconcile`] repeats a failed attempt, and reports it.
-    pub(crate) fn restore_files(&mut self) {
-        if self.lock.is_some() {
-            let _ = self.record();
+impl ResetSysctls {
+    /// Creates the state of a daemon without `--reset-after`.
+    pub(crate) fn new() -> Self {
+        Self {
+            is_enabled: false,
+            nodest: Lease::new(ExpireNodestConn),
+            template: Lease::new(ExpireQuiescentTemplate),
+            orphans: Orphans::default(),
+            flushes: KernelVersion::running().is_some_and(|running| running >= KernelVersion::new(5, 9)),
+            due: None,
+            earliest_update: Time::ZERO,
+            has_checked_template: false,
         }
     }
 
-    fn enable(&mut self) -> Result<()> {
-        let is_off = sysctl::read(&key())? == Some(0);
-        let was_off = self.was_off;
-        self.was_off |= is_off;
-        // The record comes first in case this process is killed, but the clients need the sysctl even without it.
-        let recorded = self.record();
-
-        if is_off {
-            if let Err(e) = sysctl::write(&key(), 1) {
-                // The administrator will set the value, so it is not for a daemon to restore.
-                self.was_off = was_off;
-                if !was_off {
-                    let _ = file::remove(&marker_file()?);
-                }
-                let command = set_permanently(NAME, 1);
-                anyhow::bail!("--reset-after cannot reset connections: {e}; run: {command}");
+    /// Turns the option on or off. `has_sticky_services` is true if it applies to a persistent service.
+    pub(crate) fn configure(
+        &mut self,
+        is_enabled: bool,
+        has_sticky_services: bool,
+        client: &mut Client,
+        now: Time,
+    ) {
+        self.due = Some(now);
+        if is_enabled != self.is_enabled {
+            self.is_enabled = is_enabled;
+            self.orphans = Orphans::default();
+            if is_enabled {
+                self.begin(client, now);
             }
-            log::info!("{NAME} is now 1, for --reset-after");
         }
-        recorded.with_context(|| format!("cannot record the use of {NAME} in /run/lvs"))
+
+        if is_enabled && has_sticky_services && !self.has_checked_template {
+            self.has_checked_template = true;
+            if self.template.is_unavailable() {
+                log::warn!(
+                    "{ExpireQuiescentTemplate} is read-only, so a server of a persistent service loses its connections \
+                     as soon as it fails; install this release's sandbox drop-in, or let tcpcheck write that sysctl"
+                );
+            }
+        }
     }
 
-    fn record(&mut self) -> io::Result<()> {
-        match &mut self.lock {
-            Some(lock) => _ = lock.renew(&lock_file()?)?,
-            None => self.lock = Lock::try_share(&lock_file()?)?,
-        }
-
-        if marker_file()?.exists() {
-            self.was_off = true;
-        } else if self.was_off {
-            create_marker()?;
-        }
-        Ok(())
-    }
-
-    fn release(&mut self) -> Result<()> {
-        (self.lock, self.was_off) = (None, false);
-        let marker = marker_file()?;
-        // A roll relies on the value that it has found. A later call restores the sysctl.
-        if !marker.exists() || is_in_use()? || roll::is_running() {
-            return Ok(());
-        }
-
-        if let Err(e) = sysctl::write(&key(), 0) {
-            anyhow::bail!(
-                "cannot undo --reset-after: {e}; run: sysctl -w {NAME}=0 && rm {}",
-                marker.display()
+    fn begin(&mut self, client: &mut Client, now: Time) {
+        if self.nodest.is_unavailable() {
+            let command = set_permanently(ExpireNodestConn.name(), 1);
+            log::warn!(
+                "--reset-after cannot reset connections: {ExpireNodestConn} is read-only; run: {command}"
             );
         }
-        log::info!("{NAME} is 0 again, as before --reset-after");
-        file::remove(&marker).with_context(|| marker.display().to_string())
+
+        // The previous daemon may have removed a server just now.
+        if ExpireNodestConn.is_temporary() {
+            self.orphans.hold(now + if self.flushes { FLUSH_TIME } else { lifetime(client) });
+        }
+    }
+
+    /// Returns when [`Self::update`] should run next.
+    pub(crate) fn deadline(&self) -> Option<Time> {
+        Some(self.due?.max(self.earliest_update))
+    }
+
+    /// Records that the table or the health of a server may have changed.
+    pub(crate) fn request_update(&mut self, now: Time) {
+        self.due = Some(now);
+    }
+
+    /// Runs `write`, which sends `ops` to the kernel, with the value of `expire_nodest_conn` that they need.
+    pub(crate) fn around_write<T>(
+        &mut self,
+        client: &mut Client,
+        ops: &dyn Ops,
+        write: impl FnOnce(&mut Client) -> T,
+    ) -> T {
+        let deletions = Deletions::of(ops);
+        if self.is_enabled && !deletions.is_empty() {
+            let is_flushed = self.flushes && !deletions.reorders;
+            let lifetime = if is_flushed { None } else { Some(lifetime(client)) };
+            self.orphans.record(&deletions, lifetime, clock::now());
+            // The kernel reads the sysctl during the removal.
+            self.nodest.reconcile(true);
+        }
+
+        write(client)
+    }
+
+    /// Sets both sysctls for the kernel's `table`. Returns the failed servers that the daemon must remove instead.
+    pub(crate) fn update(
+        &mut self,
+        client: &mut Client,
+        table: &Table,
+        unhealthy: &UnhealthyServers,
+        now: Time,
+    ) -> BTreeSet<Entry> {
+        if !self.is_enabled {
+            self.release();
+            return BTreeSet::new();
+        }
+
+        let began = clock::now();
+        let idle = read_idle_servers(client, table);
+        let busy = idle.iter().filter(|server| server.has_connections).map(|server| server.entry);
+        self.orphans.observe(table, busy, lifetime(client), now);
+
+        let decide = |template| demand::decide(&idle, unhealthy, self.orphans.must_end(), template);
+        let mut demand = decide(self.template_sysctl());
+        if demand.expire_quiescent_template {
+            self.template.reconcile(true);
+            if !ExpireQuiescentTemplate.is_on() {
+                demand = decide(TemplateSysctl::ReadOnly);
+            }
+        } else {
+            self.template.reconcile(false);
+        }
+        self.nodest.reconcile(demand.expire_nodest_conn);
+
+        let interval = if unhealthy.failed.is_empty() { POLL_INTERVAL } else { STICKY_POLL_INTERVAL };
+        let poll = (!idle.is_empty()).then(|| now + interval);
+        self.due = [poll, self.orphans.deadline()].into_iter().flatten().min();
+
+        let ended = clock::now();
+        self.earliest_update = ended + (ended.since(began) * BACKOFF_FACTOR).min(STICKY_POLL_INTERVAL);
+        demand.stranding
+    }
+
+    fn template_sysctl(&self) -> TemplateSysctl {
+        if !ExpireQuiescentTemplate.is_on() {
+            return if self.template.is_unavailable() {
+                TemplateSysctl::ReadOnly
+            } else {
+                TemplateSysctl::Switchable
+            };
+        }
+
+        let is_leased = ExpireQuiescentTemplate.is_temporary() && !roll::is_running();
+        if is_leased { TemplateSysctl::Switchable } else { TemplateSysctl::KeptOn }
+    }
+
+    /// Restores both sysctls, unless another daemon or a roll needs them.
+    pub(crate) fn release(&mut self) {
+        self.due = None;
+        self.nodest.reconcile(false);
+        self.template.reconcile(false);
+    }
+
+    /// Recreates the files in /run/lvs after a deletion.
+    pub(crate) fn restore_files(&mut self) {
+        self.nodest.restore_files();
+        self.template.restore_files();
     }
 }
 
-/// Returns true if a daemon needs a sysctl that the caller has turned on. That daemon then restores it later.
-pub(crate) fn hand_over(enabled: &Key) -> io::Result<bool> {
-    if *enabled != key() || !is_in_use()? {
-        return Ok(false);
+/// Returns the counters of the servers that have weight 0 in `table`. Without such servers, it makes no system call.
+fn read_idle_servers(client: &mut Client, table: &Table) -> Vec<IdleServer> {
+    let mut idle = Vec::new();
+    for (key, service) in &table.services {
+        if service.servers.values().all(|server| server.weight > 0) {
+            continue;
+        }
+
+        // A service that another program has just deleted has no servers. The next resync reports any other error.
+        _ = client.servers(key, |found| {
+            if service.servers.get(&found.endpoint).is_some_and(|server| server.weight == 0) {
+                idle.push(IdleServer {
+                    entry: (*key, found.endpoint),
+                    has_connections: found.active > 0 || found.inactive > 0,
+                    has_templates: found.persistent > 0,
+                });
+            }
+        });
     }
-    create_marker()?;
-    Ok(true)
+    idle
 }
 
-/// Returns true if the sysctl was turned on for `--reset-after`, and no running daemon has that option now.
-pub(crate) fn is_left_over() -> io::Result<bool> {
-    Ok(marker_file()?.exists() && !is_in_use()?)
-}
-
-/// Returns true if a daemon with `--reset-after` is running.
-fn is_in_use() -> io::Result<bool> {
-    let path = lock_file()?;
-    Ok(path.exists() && Lock::try_take(&path)?.is_none())
-}
-
-/// The marker is empty, so that it fits on a full file system.
-fn create_marker() -> io::Result<()> {
-    Open::write().create(0o600).open(&marker_file()?).map(drop)
-}
-
-fn key() -> Key {
-    IpvsSysctl::ExpireNodestConn.key()
-}
-
-fn lock_file() -> io::Result<PathBuf> {
-    run_file(1, ".reset.lock")
-}
-
-fn marker_file() -> io::Result<PathBuf> {
-    IpvsSysctl::ExpireNodestConn.marker_file()
+/// Returns how long a removed server can have connections. No packet renews their entries.
+fn lifetime(client: &mut Client) -> Duration {
+    let Ok(timeouts) = client.timeouts() else { return DEFAULT_LIFETIME };
+    Duration::from_secs(timeouts.tcp.max(timeouts.tcp_fin).max(timeouts.udp).into())
 }

@@ -11,7 +11,7 @@ use lvs_core::sys::sysctl::{self, Key};
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use crate::config::run_file;
-use crate::sysctls::reset_after;
+use crate::sysctls::lease;
 
 const LOCK_FILE_ENDING: &str = ".roll.lock";
 /// This file exists while the sysctls belong to an evacuation.
@@ -84,7 +84,7 @@ impl Sysctls {
     /// Turns the sysctls off again, unless `--reset-after` now needs one. Returns true if there were any.
     pub(crate) fn restore(&self) -> Result<bool> {
         for key in &self.enabled {
-            if sysctl::read(key)? == Some(1) && !reset_after::hand_over(key)? {
+            if sysctl::read(key)? == Some(1) && !lease::hand_over(key)? {
                 sysctl::write(key, 0)?;
             }
         }

@@ -15,7 +15,9 @@ mod resync;
 pub(crate) mod scheduler_probe;
 pub(crate) mod state_file;
 mod wanted;
+mod writer;
 
 pub(crate) use host_state::HostState;
 pub(crate) use resync::KernelTable;
 pub(crate) use wanted::WantedTable;
+pub(crate) use writer::Writer;

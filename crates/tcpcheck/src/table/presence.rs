@@ -92,14 +92,14 @@ fn decide_service(
     let effect = ZeroWeight::in_table(key, &entry.service);
     let policy = Policy {
         quiesces: monitor.is_quiescent(),
-        after_failure: StickyClients::Stay,
+        after_failure: monitor.sticky_clients_after_failure(),
         in_roll: host.sticky_clients,
     };
 
     let (mut absent, mut idle) = (Vec::new(), Vec::new());
     for (_, config, server) in service.servers() {
         let endpoint = entry_endpoint(config, key);
-        let is_rolled = monitor.drains().of_rolls().iter().any(|rolled| rolled.selects(*config.endpoint));
+        let is_rolled = monitor.drains().is_rolled(*config.endpoint);
         let facts = ServerFacts {
             weight: entry.servers.get(&endpoint).map(|wanted| wanted.weight),
             has_failed: !server.counts_as_up(),

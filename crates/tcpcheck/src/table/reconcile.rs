@@ -213,9 +213,13 @@ impl<I: Ipvs> Reconciler<I> {
         self.ipvs.apply(&[op]).pop().unwrap_or(Ok(()))
     }
 
-    /// Replaces the connection to the table.
-    pub(crate) fn set_ipvs(&mut self, ipvs: I) {
-        self.ipvs = ipvs;
+    /// Returns the connection to the table, and the cached table.
+    pub(crate) fn parts(&mut self) -> (&mut I, &Table) {
+        (&mut self.ipvs, &self.mirror)
+    }
+
+    pub(crate) fn ipvs(&self) -> &I {
+        &self.ipvs
     }
 
     fn send(&mut self, ops: &OpList) -> (Vec<Op>, Vec<RejectedOp>) {

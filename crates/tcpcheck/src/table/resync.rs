@@ -22,7 +22,9 @@ use lvs_core::time::Time;
 use crate::config::server_order::ServerOrder;
 use crate::monitor::service::manual_edits::detect::ServerEdits;
 use crate::scale_out::mh_order::IdleWeights;
+use crate::sysctls::demand::{Entry, UnhealthyServers};
 use crate::table::reconcile::{Keep, Reconciler, RejectedOp};
+use crate::table::writer::Writer;
 
 /// The maximum number of operations logged for one resync.
 const MAX_LOGGED_CHANGES: usize = 20;
@@ -36,7 +38,7 @@ const FULL_READ_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The kernel's IPVS table, in which this process owns the configured services.
 pub(crate) struct KernelTable {
-    reconciler: Reconciler<Client>,
+    reconciler: Reconciler<Writer>,
     /// The lock that keeps other daemons from claiming these services.
     pub owner: ServiceOwner,
     /// The time between two resyncs (`--resync`).
@@ -60,7 +62,7 @@ pub(crate) struct KernelTable {
 impl KernelTable {
     /// Wraps a reconciler and resyncs its table every `interval`.
     pub(crate) fn new(
-        reconciler: Reconciler<Client>,
+        reconciler: Reconciler<Writer>,
         owner: ServiceOwner,
         interval: Duration,
         state_file: PathBuf,
@@ -101,6 +103,22 @@ impl KernelTable {
         if let Some(idle_weights) = idle_weights {
             self.reconciler.set_idle_weights(idle_weights);
         }
+    }
+
+    pub(crate) fn writer(&mut self) -> &mut Writer {
+        self.reconciler.parts().0
+    }
+
+    /// Returns when [`Self::update_sysctls`] should run next.
+    pub(crate) fn sysctls_due(&self) -> Option<Time> {
+        self.reconciler.ipvs().sysctls.deadline()
+    }
+
+    /// Sets the sysctls of `--reset-after`. Returns the failed servers that must be removed, because no sysctl can move
+    /// their clients.
+    pub(crate) fn update_sysctls(&mut self, unhealthy: &UnhealthyServers, now: Time) -> BTreeSet<Entry> {
+        let (writer, contents) = self.reconciler.parts();
+        writer.sysctls.update(&mut writer.client, contents, unhealthy, now)
     }
 
     /// Sets which changes of a real server a resync offers for adoption.
@@ -201,7 +219,7 @@ impl KernelTable {
         if result.is_err() {
             // A reloaded IPVS module has a new netlink family number, so open a new socket.
             if let Ok(client) = Client::open() {
-                self.reconciler.set_ipvs(client);
+                self.writer().client = client;
                 result = self.reconciler.resync(want, gone, keep);
                 self.set_timeouts(self.timeouts);
             }

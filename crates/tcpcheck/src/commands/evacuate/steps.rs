@@ -26,7 +26,7 @@ use crate::commands::drain_wait::{
     DrainWait, TableEntries, check_still_drained, read_entries, stays_drained,
 };
 use crate::drain::evacuation::must_leave;
-use crate::sysctls::reset_after;
+use crate::sysctls::lease;
 use crate::sysctls::roll::Sysctls;
 use crate::table::backup_only::is_backup_only;
 
@@ -162,8 +162,10 @@ impl<'a> Evacuation<'a> {
     }
 
     fn sample(&self, sysctls: &Sysctls) -> Result<Sample> {
+        // A daemon with `--reset-after` keeps the sysctl on until these connections have expired.
+        let sysctl = IpvsSysctl::ExpireNodestConn;
         let is_sysctl_temporary =
-            sysctls.is_temporary(IpvsSysctl::ExpireNodestConn) || reset_after::is_left_over()?;
+            (sysctls.is_temporary(sysctl) || sysctl.is_temporary()) && !lease::is_in_use(sysctl)?;
         let mut sample = Sample::default();
         for (key, server) in read_entries(&self.entries)? {
             let fate = if self.may_loop {

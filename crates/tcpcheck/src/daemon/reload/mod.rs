@@ -225,8 +225,8 @@ impl Daemon {
         self.set_timeouts();
         self.reconcile_sync_daemons();
 
+        self.configure_sysctls(now);
         self.apply_changes(now);
-        self.reconcile_reset_sysctl();
         self.save_state(now);
         self.publish_checksums(now);
 

@@ -113,9 +113,11 @@ impl Monitor {
 
     /// Replaces the drain list and adds an event for each server whose state changes.
     pub(crate) fn set_drains(&mut self, drains: DrainList, now: Time) {
-        // A failed server loses its place in the table when another drain replaces that of a roll, although its mode stays.
-        let ended_rolls = self.drains.of_rolls().difference(drains.of_rolls());
-        let affected: Vec<_> = ended_rolls.flat_map(|server| self.services_with(*server)).collect();
+        // Rolls and evacuations decide whether a failed server stays in the table, even if they do not change its mode.
+        let rolls = self.drains.of_rolls().symmetric_difference(drains.of_rolls());
+        let evacuations = self.drains.evacuated().symmetric_difference(drains.evacuated());
+        let affected: Vec<_> =
+            rolls.chain(evacuations).flat_map(|server| self.services_with(*server)).collect();
         for vs in affected {
             self.services.edit(vs as u32);
         }

@@ -27,12 +27,17 @@ impl SavedState {
         let edited = manually_edited(config, keys, &self.edits);
         let mut quiesced = BTreeSet::new();
         for (id, _, server) in servers(config) {
+            // The previous daemon may have had `--reset-after`, although this one has neither option.
+            let had_reset_after = !options.quiescent && self.failed.contains(&id);
+            let cause = Cause::Failure(if had_reset_after {
+                StickyClients::Move
+            } else {
+                options.sticky_clients_after_failure()
+            });
             let is_idle_in = |key: &ServiceKey| {
                 let Some(entry) = found.services.get(key) else { return false };
                 let weight = entry.servers.get(&entry_endpoint(server, key)).map(|found| found.weight);
-                weight == Some(0)
-                    && ZeroWeight::in_table(key, &entry.service)
-                        .suffices_for(Cause::Failure(StickyClients::Stay))
+                weight == Some(0) && ZeroWeight::in_table(key, &entry.service).suffices_for(cause)
             };
             let has_other_cause = *server.weight == 0
                 || self.zero_weights_are_temporary

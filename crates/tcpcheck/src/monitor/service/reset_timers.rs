@@ -1,43 +1,78 @@
 //! `--reset-after`: times how long each failed server has had weight 0.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use lvs_core::conf::model::RealServer;
 use lvs_core::desired::ServerHealth;
 use lvs_core::ipvs::table::Table;
 use lvs_core::time::Time;
 
 use crate::config::build_checks::servers;
+use crate::config::entry_endpoint;
 use crate::config::options::Options;
 use crate::config::service_names::name;
 use crate::config::zero_weight::{Cause, StickyClients, ZeroWeight};
+use crate::drain::drain_list::DrainList;
 use crate::monitor::event::seconds;
 use crate::monitor::{Monitor, MonitoredService};
+use crate::sysctls::demand::{Entry, UnhealthyServers};
 
 /// The time in which a failed server has weight 0 and keeps its connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum GracePeriod {
-    /// No timer runs: the server is up, kept or drained, or the option is off.
+    /// No timer runs: the server is up, kept or finishing its requests, or the option is off.
     Unused,
     RunningSince(Time),
     /// Under `--reset-after`, the server stays out of the table until it is up or kept.
     Over,
 }
 
+/// What a failure of its checks means for a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum OnFailure {
+    /// Weight 0 would strand its clients.
+    Remove,
+    StartTimer,
+    /// The server is drained, and may have closed its listener in order to finish its requests.
+    LetFinish,
+}
+
+impl OnFailure {
+    /// `quiesces` is true if the options give a failed server of this virtual server weight 0.
+    fn of(server: &RealServer, is_sticky: bool, quiesces: bool, drains: &DrainList) -> Self {
+        let endpoint = *server.endpoint;
+        if !quiesces && !*server.inhibit_on_failure {
+            return Self::Remove;
+        }
+        if drains.is_rolled(endpoint) {
+            return Self::LetFinish;
+        }
+
+        // An evacuated server has no request left. A sticky one would need a sysctl for as long as it has templates.
+        let needs_sysctl = is_sticky && !*server.inhibit_on_failure;
+        if drains.contains(endpoint) && !drains.is_evacuated(endpoint) && !needs_sysctl {
+            Self::LetFinish
+        } else {
+            Self::StartTimer
+        }
+    }
+}
+
 impl GracePeriod {
-    /// Returns the state at `now`. `gets_weight_0` is false if a failure removes the server at once.
-    fn next(self, health: &ServerHealth, gets_weight_0: bool, limit: Option<Duration>, now: Time) -> Self {
+    /// Returns the state at `now`.
+    fn next(self, health: &ServerHealth, on_failure: OnFailure, limit: Option<Duration>, now: Time) -> Self {
         if health.up || health.kept {
             return Self::Unused;
         }
-        if !gets_weight_0 || health.removed {
+        if on_failure == OnFailure::Remove || health.removed {
             return Self::Over;
         }
 
         let Some(limit) = limit else { return Self::Unused };
         let since = match self {
             Self::Over => return Self::Over,
-            _ if health.drained => return Self::Unused,
+            _ if on_failure == OnFailure::LetFinish => return Self::Unused,
             Self::Unused => now,
             Self::RunningSince(since) => since,
         };
@@ -58,8 +93,14 @@ pub(in crate::monitor) struct ResetTimers {
 
 impl ResetTimers {
     /// Updates the grace periods of a virtual server, whose services are in `want`.
-    pub(super) fn settle(&mut self, service: &mut MonitoredService, want: &Table, options: &Options) {
-        let cause = Cause::Failure(StickyClients::Stay);
+    pub(super) fn settle(
+        &mut self,
+        service: &mut MonitoredService,
+        want: &Table,
+        options: &Options,
+        drains: &DrainList,
+    ) {
+        let cause = Cause::Failure(options.sticky_clients_after_failure());
         let is_suitable = |key| {
             want.services
                 .get(key)
@@ -70,9 +111,9 @@ impl ResetTimers {
 
         for rs in 0..service.config().real_servers.len() as u32 {
             let (config, server) = (&service.config().real_servers[rs as usize], service.server(rs));
-            let gets_weight_0 = quiesces || *config.inhibit_on_failure;
+            let on_failure = OnFailure::of(config, service.config().persistence.is_some(), quiesces, drains);
             let period =
-                server.grace_period().next(server.health(), gets_weight_0, options.reset_after, self.now);
+                server.grace_period().next(server.health(), on_failure, options.reset_after, self.now);
 
             match (server.grace_period(), period, options.reset_after) {
                 (_, GracePeriod::RunningSince(since), Some(limit)) => {
@@ -120,6 +161,50 @@ impl Monitor {
                 self.services.edit(vs);
             } else {
                 timers.schedule(vs, end);
+            }
+        }
+    }
+
+    /// Returns the servers of persistent services that have weight 0 because of their health.
+    ///
+    /// A failed server with `inhibit_on_failure` is not among them, because that keyword asks that its clients stay.
+    pub(crate) fn unhealthy_sticky_servers(&self) -> UnhealthyServers {
+        let mut unhealthy = UnhealthyServers::default();
+        if self.sticky_clients_after_failure() == StickyClients::Stay {
+            return unhealthy;
+        }
+
+        for service in self.services().iter().filter(|service| service.config().persistence.is_some()) {
+            for (_, config, server) in service.servers() {
+                let entries = service.keys().iter().map(|key| (*key, entry_endpoint(config, key)));
+                if server.counts_as_up() {
+                    if server.health().suspected {
+                        unhealthy.suspected.extend(entries);
+                    }
+                } else if server.grace_period() != GracePeriod::Over && !*config.inhibit_on_failure {
+                    unhealthy.failed.extend(entries);
+                }
+            }
+        }
+        unhealthy
+    }
+
+    /// Removes these failed servers without waiting any longer.
+    pub(crate) fn end_grace_periods(&mut self, entries: &BTreeSet<Entry>) {
+        if entries.is_empty() {
+            return;
+        }
+
+        for (id, vs, config) in servers(&self.config) {
+            let keys = self.services[id.vs].keys();
+            let is_selected = keys.iter().any(|key| entries.contains(&(*key, entry_endpoint(config, key))));
+            if is_selected && !self.services[id.vs].server(id.rs).counts_as_up() {
+                self.services.edit_server(id).set_grace_period(GracePeriod::Over);
+                self.reset_timers.notes.push(format!(
+                    "{}: resetting the connections of {}, because nothing else can move only its sticky clients",
+                    name(vs),
+                    *config.endpoint
+                ));
             }
         }
     }

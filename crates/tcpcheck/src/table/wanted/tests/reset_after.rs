@@ -1,9 +1,13 @@
 //! `--reset-after`. Each step takes one second.
 
+use lvs_protocol::tcpcheck::Drained;
+
 use super::*;
+use crate::drain::drain_list::DrainList;
 
 const IDLE: &[u32] = &[0, 10, 10];
 const REMOVED: &[u32] = &[10, 10];
+const STICKY: &str = "persistence_timeout 60";
 
 fn reset_after(seconds: u64) -> Options {
     Options { reset_after: Some(Duration::from_secs(seconds)), keeps_last_server: true, ..Options::default() }
@@ -25,7 +29,7 @@ fn weights_after(director: &mut Director, seconds: u32) -> Vec<u32> {
 
 #[test]
 fn failed_server_has_weight_0_until_its_time_is_over() {
-    for (lines, quiescent) in [("", false), ("", true), ("inhibit_on_failure", false)] {
+    for (lines, quiescent) in [("", false), ("", true), ("inhibit_on_failure", false), (STICKY, false)] {
         let mut director = after_failure(lines, Options { quiescent, ..reset_after(30) });
         assert_eq!(weights_after(&mut director, 29), IDLE, "{lines}, {quiescent}");
         assert_eq!(weights_after(&mut director, 1), REMOVED, "{lines}, {quiescent}");
@@ -36,7 +40,7 @@ fn failed_server_has_weight_0_until_its_time_is_over() {
 #[test]
 fn server_leaves_at_once_with_time_0_or_where_weight_0_would_hold_clients() {
     for (lines, seconds) in
-        [("", 0), ("inhibit_on_failure", 0), ("protocol UDP", 30), ("persistence_timeout 60", 30)]
+        [("", 0), ("inhibit_on_failure", 0), ("protocol UDP", 30), (STICKY, 0), ("lb_algo dh", 30)]
     {
         assert_eq!(after_failure(lines, reset_after(seconds)).weights(), REMOVED, "{lines}");
     }
@@ -70,6 +74,41 @@ fn timer_of_a_drained_server_starts_when_it_is_resumed() {
     director.play(Step::Drain(1, None), None);
     assert_eq!(weights_after(&mut director, 29), IDLE);
     assert_eq!(weights_after(&mut director, 1), REMOVED);
+}
+
+#[test]
+fn timer_runs_for_an_evacuated_or_sticky_server_but_not_in_a_roll() {
+    let server = Drained::Host([10, 0, 0, 1].into());
+    let drained = DrainList::default().with(server, DrainMode::Graceful);
+    let (mut evacuated, mut rolled) = (drained.clone(), DrainList::default());
+    evacuated.finish_evacuation(server);
+    rolled.add_for_roll(server);
+
+    for (lines, drains, expected) in
+        [("", &evacuated, REMOVED), (STICKY, &drained, REMOVED), ("", &rolled, IDLE), (STICKY, &rolled, IDLE)]
+    {
+        let mut director = after_failure(lines, reset_after(30));
+        for list in [&drained, drains] {
+            director.monitor.set_drains(list.clone(), director.now);
+            director.write_changes();
+        }
+        assert_eq!(weights_after(&mut director, 29), IDLE, "{lines}, {drains:?}");
+        assert_eq!(weights_after(&mut director, 1), expected, "{lines}, {drains:?}");
+    }
+}
+
+#[test]
+fn sticky_server_leaves_early_if_its_clients_cannot_be_moved() {
+    let mut director = after_failure(STICKY, reset_after(30));
+    let failed = director.monitor.unhealthy_sticky_servers().failed;
+    assert_eq!(failed.len(), 1);
+
+    director.monitor.end_grace_periods(&failed);
+    assert_eq!(weights_after(&mut director, 1), REMOVED);
+    assert!(director.monitor.unhealthy_sticky_servers().failed.is_empty());
+
+    let inhibited = after_failure(&format!("{STICKY}\ninhibit_on_failure"), reset_after(30));
+    assert!(inhibited.monitor.unhealthy_sticky_servers().failed.is_empty());
 }
 
 #[test]

@@ -1,0 +1,43 @@
+//! Connects the sysctls of `--reset-after` with the monitor.
+
+use lvs_core::time::Time;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
+
+use super::Daemon;
+use crate::config::zero_weight::StickyClients;
+
+impl Daemon {
+    /// Applies the option at the start and in a reload. That must precede the write of the table.
+    pub(super) fn configure_sysctls(&mut self, now: Time) {
+        let Some(table) = &mut self.table else { return };
+        let has_sticky_services = self.monitor.sticky_clients_after_failure() == StickyClients::Move
+            && self.monitor.config().virtual_servers.iter().any(|vs| vs.persistence.is_some());
+
+        let writer = table.writer();
+        writer.sysctls.configure(
+            self.args.reset_after.is_some(),
+            has_sticky_services,
+            &mut writer.client,
+            now,
+        );
+    }
+
+    /// Sets the sysctls, if that is due.
+    ///
+    /// The table must have all of the monitor's changes. Otherwise, a server that has just recovered would look drained.
+    pub(super) fn update_sysctls(&mut self, now: Time) {
+        let Some(table) = &mut self.table else { return };
+        if table.sysctls_due().is_none_or(|due| now < due) {
+            return;
+        }
+
+        let unhealthy = self.monitor.unhealthy_sticky_servers();
+        let stranding = table.update_sysctls(&unhealthy, now);
+        self.monitor.end_grace_periods(&stranding);
+
+        // While the sysctl is on, weak evidence no longer justifies weight 0.
+        if !unhealthy.suspected.is_empty() {
+            self.monitor.set_keeps_bound_clients(IpvsSysctl::ExpireQuiescentTemplate.is_off());
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! `--reset-after`: decides which of its two sysctls must be on. In a healthy cluster, neither is. No I/O.
+//!
+//! Both apply to every server of the host. `expire_nodest_conn` turns any removal into a loss of connections, even one
+//! that a script undoes at once. `expire_quiescent_template` moves the sticky clients of every server with weight 0.
+
+use std::collections::BTreeSet;
+
+use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::table::ServiceKey;
+
+/// A real server in one IPVS service.
+pub(crate) type Entry = (ServiceKey, Endpoint);
+
+/// The servers of persistent services to which this daemon gives weight 0 because of their health.
+#[derive(Debug, Default)]
+pub(crate) struct UnhealthyServers {
+    /// Those that are down, and whose returning clients must get another server.
+    pub failed: BTreeSet<Entry>,
+    /// Those that only passive failure detection has reported.
+    pub suspected: BTreeSet<Entry>,
+}
+
+/// The kernel's counters of a server with weight 0.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct IdleServer {
+    pub entry: Entry,
+    /// True if it has entries in the connection table, even of closed connections.
+    pub has_connections: bool,
+    pub has_templates: bool,
+}
+
+/// Whether the daemon controls `expire_quiescent_template`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TemplateSysctl {
+    Switchable,
+    /// The administrator or a roll keeps it on.
+    KeptOn,
+    /// It is off, and the daemon may not change it.
+    ReadOnly,
+}
+
+/// What the daemon must do about the sysctls.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Demand {
+    pub expire_nodest_conn: bool,
+    pub expire_quiescent_template: bool,
+    /// The failed servers that must be removed now, because nothing else can move their sticky clients.
+    pub stranding: BTreeSet<Entry>,
+}
+
+/// Decides the demand. `has_orphans` is true if the connections of a removed server must end.
+pub(super) fn decide(
+    idle: &[IdleServer],
+    unhealthy: &UnhealthyServers,
+    has_orphans: bool,
+    template: TemplateSysctl,
+) -> Demand {
+    // Without the sysctl, a client that reuses the port of a closed connection returns to a server with weight 0.
+    let expire_nodest_conn = has_orphans || idle.iter().any(|server| server.has_connections);
+
+    let (mut must_move, mut must_stay) = (BTreeSet::new(), false);
+    for server in idle.iter().filter(|server| server.has_templates) {
+        if unhealthy.failed.contains(&server.entry) {
+            must_move.insert(server.entry);
+        } else if !unhealthy.suspected.contains(&server.entry) {
+            must_stay = true;
+        }
+    }
+
+    let may_be_on = match template {
+        TemplateSysctl::Switchable => !must_stay,
+        TemplateSysctl::KeptOn => true,
+        TemplateSysctl::ReadOnly => false,
+    };
+    if may_be_on {
+        Demand { expire_nodest_conn, expire_quiescent_template: !must_move.is_empty(), ..Demand::default() }
+    } else {
+        Demand { expire_nodest_conn, expire_quiescent_template: false, stranding: must_move }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::TemplateSysctl::{KeptOn, ReadOnly, Switchable};
+    use super::*;
+
+    const FAILED: u8 = 1;
+    const SUSPECTED: u8 = 2;
+    const DRAINED: u8 = 3;
+
+    fn entry(server: u8) -> Entry {
+        (ServiceKey::tcp([10, 0, 0, 100], 80), Endpoint::new([10, 0, 0, server], 80))
+    }
+
+    fn unused(server: u8) -> IdleServer {
+        IdleServer { entry: entry(server), has_connections: false, has_templates: false }
+    }
+
+    fn busy(server: u8) -> IdleServer {
+        IdleServer { has_connections: true, ..unused(server) }
+    }
+
+    fn sticky(server: u8) -> IdleServer {
+        IdleServer { has_templates: true, ..unused(server) }
+    }
+
+    #[test]
+    fn each_sysctl_is_on_only_while_a_client_needs_it() {
+        let unhealthy =
+            UnhealthyServers { failed: [entry(FAILED)].into(), suspected: [entry(SUSPECTED)].into() };
+        let nothing = Demand::default;
+        let expires = || Demand { expire_nodest_conn: true, ..nothing() };
+        let moves = || Demand { expire_quiescent_template: true, ..nothing() };
+        let removes = || Demand { stranding: [entry(FAILED)].into(), ..nothing() };
+
+        for (idle, has_orphans, template, expected) in [
+            (vec![], false, Switchable, nothing()),
+            (vec![], true, Switchable, expires()),
+            (vec![unused(FAILED), unused(DRAINED)], false, Switchable, nothing()),
+            (vec![busy(FAILED)], false, Switchable, expires()),
+            (vec![busy(DRAINED)], false, Switchable, expires()),
+            (vec![sticky(FAILED)], false, Switchable, moves()),
+            (vec![sticky(SUSPECTED)], false, Switchable, nothing()),
+            (vec![sticky(DRAINED)], false, Switchable, nothing()),
+            (vec![sticky(FAILED), sticky(SUSPECTED)], false, Switchable, moves()),
+            (vec![sticky(FAILED), unused(DRAINED)], false, Switchable, moves()),
+            (vec![sticky(FAILED), sticky(DRAINED)], false, Switchable, removes()),
+            (vec![sticky(FAILED), sticky(DRAINED)], false, KeptOn, moves()),
+            (vec![sticky(FAILED)], false, ReadOnly, removes()),
+            (vec![unused(FAILED), sticky(DRAINED)], false, ReadOnly, nothing()),
+        ] {
+            let demand = decide(&idle, &unhealthy, has_orphans, template);
+            assert_eq!(demand, expected, "{idle:?}, {has_orphans}, {template:?}");
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! Keeps a sysctl on for `--reset-after`, and restores it once no daemon needs it.
+//!
+//! The sysctl belongs to the whole network namespace. Each daemon that needs it holds a shared lock, and a marker
+//! file records that it was off before. A stop leaves it as it is, like the table, and the next daemon restores it.
+
+use std::io;
+use std::path::PathBuf;
+
+use anyhow::{Context, Result};
+use lvs_core::sys::file::{self, Open};
+use lvs_core::sys::lock::Lock;
+use lvs_core::sys::sysctl::Key;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
+use nix::unistd::{AccessFlags, access};
+
+use crate::sysctls::roll;
+
+const LEASED: [IpvsSysctl; 2] = [IpvsSysctl::ExpireNodestConn, IpvsSysctl::ExpireQuiescentTemplate];
+
+/// One daemon's use of a sysctl.
+pub(super) struct Lease {
+    sysctl: IpvsSysctl,
+    lock: Option<Lock>,
+    /// True if the marker file should exist.
+    was_off: bool,
+    has_warned: bool,
+}
+
+impl Lease {
+    pub(super) fn new(sysctl: IpvsSysctl) -> Self {
+        Self { sysctl, lock: None, was_off: false, has_warned: false }
+    }
+
+    /// Returns true if the sysctl is off, and this process may not change it.
+    pub(super) fn is_unavailable(&self) -> bool {
+        self.sysctl.is_off() && access(&self.sysctl.path(), AccessFlags::W_OK).is_err()
+    }
+
+    /// Turns the sysctl on, or restores it. Only the first of consecutive errors is logged.
+    pub(super) fn reconcile(&mut self, is_needed: bool) {
+        let result = if is_needed { self.enable() } else { self.release() };
+        match &result {
+            Err(e) if !self.has_warned => log::warn!("{e:#}"),
+            _ => {}
+        }
+        self.has_warned = result.is_err();
+    }
+
+    /// Recreates the files after a deletion. The next [`Self::reconcile`] repeats a failed attempt, and reports it.
+    pub(super) fn restore_files(&mut self) {
+        if self.lock.is_some() {
+            let _ = self.record();
+        }
+    }
+
+    fn enable(&mut self) -> Result<()> {
+        let sysctl = self.sysctl;
+        // The daemon has warned about that at its start.
+        if self.is_unavailable() {
+            return Ok(());
+        }
+
+        let is_off = sysctl.read()? == Some(0);
+        let was_off = self.was_off;
+        self.was_off |= is_off;
+        // The record comes first in case this process is killed, but the clients need the sysctl even without it.
+        let recorded = self.record();
+
+        if is_off {
+            if let Err(e) = sysctl.write(1) {
+                // The administrator may set the value, so it is not for a daemon to restore.
+                self.was_off = was_off;
+                if !was_off {
+                    let _ = file::remove(&sysctl.marker_file()?);
+                }
+                return Err(e).with_context(|| format!("--reset-after cannot turn {sysctl} on"));
+            }
+            log::debug!("{sysctl} is now 1, for --reset-after");
+        }
+        recorded.with_context(|| format!("cannot record the use of {sysctl} in /run/lvs"))
+    }
+
+    fn record(&mut self) -> io::Result<()> {
+        let path = lock_file(self.sysctl)?;
+        match &mut self.lock {
+            Some(lock) => _ = lock.renew(&path)?,
+            None => self.lock = Lock::try_share(&path)?,
+        }
+
+        if self.sysctl.is_temporary() {
+            self.was_off = true;
+        } else if self.was_off {
+            create_marker(self.sysctl)?;
+        }
+        Ok(())
+    }
+
+    fn release(&mut self) -> Result<()> {
+        let sysctl = self.sysctl;
+        (self.lock, self.was_off) = (None, false);
+        // A roll relies on the value that it has found. A later call restores the sysctl.
+        if !sysctl.is_temporary() || is_in_use(sysctl)? || roll::is_running() {
+            return Ok(());
+        }
+
+        let marker = sysctl.marker_file()?;
+        if let Err(e) = sysctl.write(0) {
+            anyhow::bail!(
+                "cannot undo --reset-after: {e}; run: sysctl -w {sysctl}=0 && rm {}",
+                marker.display()
+            );
+        }
+        log::debug!("{sysctl} is 0 again, as before --reset-after");
+        file::remove(&marker).with_context(|| marker.display().to_string())
+    }
+}
+
+/// Returns true if a daemon needs a sysctl that the caller has turned on. That daemon then restores it later.
+pub(super) fn hand_over(enabled: &Key) -> io::Result<bool> {
+    for sysctl in LEASED {
+        if *enabled == sysctl.key() && is_in_use(sysctl)? {
+            create_marker(sysctl)?;
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Returns true if a running daemon keeps the sysctl on for as long as it is needed.
+pub(crate) fn is_in_use(sysctl: IpvsSysctl) -> io::Result<bool> {
+    let path = lock_file(sysctl)?;
+    Ok(path.exists() && Lock::try_take(&path)?.is_none())
+}
+
+/// The marker is empty, so that it fits on a full file system.
+fn create_marker(sysctl: IpvsSysctl) -> io::Result<()> {
+    Open::write().create(0o600).open(&sysctl.marker_file()?).map(drop)
+}
+
+fn lock_file(sysctl: IpvsSysctl) -> io::Result<PathBuf> {
+    let mut path = sysctl.marker_file()?.into_os_string();
+    path.push(".lock");
+    Ok(path.into())
+}
