@@ -200,3 +200,25 @@ fn restart_after_kill_reconciles_vips() {
     assert!(!director.host.ok("ip -o address show dev vip1").contains(" 10.0.0.200/32"));
     assert!(director.table().contains("-r 10.0.0.1:80"), "without --clear-on-exit the table stays");
 }
+
+/// With `expire_nodest_conn`, the kernel could drop the connections of a server that is deleted only to be added again.
+#[test]
+fn servers_are_sorted_with_the_sysctl_off_which_a_kill_does_not_make_permanent() {
+    let director = Director::new(&two_servers("").replace("lb_algo rr", "lb_algo mh"));
+    let host = &director.host;
+    let sysctl = || host.ok("sysctl -n net.ipv4.vs.expire_nodest_conn");
+    let _servers = (director.serve(1001), director.serve(1002));
+    host.ok("ipvsadm -A -t 10.0.0.100:80 -s mh");
+    for server in [2, 1] {
+        host.ok(&format!("ipvsadm -a -t 10.0.0.100:80 -r 10.0.0.{server}:80 -g"));
+    }
+    host.ok("sysctl -w net.ipv4.vs.expire_nodest_conn=1");
+
+    // strace kills the daemon at its second write to the sysctl, which would turn it on again.
+    let strace = "strace -f -o /dev/null -P /proc/sys/net/ipv4/vs/expire_nodest_conn -e inject=write:signal=KILL:error=EIO:when=2";
+    host.run(&format!("{strace} tcpcheck watch --ipvs --config {FILE} {FLAGS}"));
+    assert_eq!(sysctl(), "0\n");
+
+    let _watch = director.watch(FLAGS);
+    assert_eq!(sysctl(), "1\n");
+}

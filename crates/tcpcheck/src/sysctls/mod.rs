@@ -6,5 +6,6 @@
 pub(crate) mod demand;
 pub(crate) mod lease;
 mod orphans;
+mod pause;
 pub(crate) mod reset_after;
 pub(crate) mod roll;

@@ -15,7 +15,7 @@ use lvs_protocol::sysctl_command::set_permanently;
 use super::demand::{self, Entry, IdleServer, TemplateSysctl, UnhealthyServers};
 use super::lease::Lease;
 use super::orphans::{Deletions, FLUSH_TIME, Orphans};
-use super::roll;
+use super::{pause, roll};
 
 /// The time between two updates while a sticky server is down. On a backup, its templates can arrive at any time.
 const STICKY_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -42,6 +42,7 @@ pub(crate) struct ResetSysctls {
 impl ResetSysctls {
     /// Creates the state of a daemon without `--reset-after`.
     pub(crate) fn new() -> Self {
+        pause::end_pause();
         Self {
             is_enabled: false,
             nodest: Lease::new(ExpireNodestConn),
@@ -122,7 +123,7 @@ impl ResetSysctls {
             self.nodest.reconcile(true);
         }
 
-        write(client)
+        if deletions.reorders { pause::without_expiry(|| write(client)) } else { write(client) }
     }
 
     /// Sets both sysctls for the kernel's `table`. Returns the failed servers that the daemon must remove instead.
