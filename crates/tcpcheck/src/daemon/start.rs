@@ -9,6 +9,7 @@ use lvs_core::conf::model::Global;
 use lvs_core::conf::schema::{TOP, Tool};
 use lvs_core::conf::{Config, Diag, Parsed, Severity};
 use lvs_core::desired;
+use lvs_core::internal::KernelVersion;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::sysctl_advice::{self, Setting};
 use lvs_core::ipvs::table::Table;
@@ -50,7 +51,7 @@ use crate::scale_out::mh_order::sort_mh_servers;
 use crate::table::Writer;
 use crate::table::backup_only::disable_forwarding_until_master;
 use crate::table::reconcile::Reconciler;
-use crate::table::{KernelTable, state_file};
+use crate::table::{KernelTable, state_file, zero_before_delete};
 
 /// Runs `tcpcheck watch` and returns 0 after a normal stop. Fails on invalid arguments or files, and on system errors.
 pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
@@ -214,7 +215,8 @@ fn open_table(args: &WatchArgs, config: &Config) -> anyhow::Result<(KernelTable,
         writer.apply(&ops);
     }
 
-    let reconciler = Reconciler::new(writer, found.clone());
+    let mut reconciler = Reconciler::new(writer, found.clone());
+    reconciler.zeroes_before_delete = zero_before_delete::is_needed(KernelVersion::running());
     let state_file = run_file(owner.place, ".json")?;
     let mut table = KernelTable::new(reconciler, owner, args.resync, state_file);
     if args.rules.is_some() {

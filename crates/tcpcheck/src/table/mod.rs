@@ -16,6 +16,7 @@ pub(crate) mod scheduler_probe;
 pub(crate) mod state_file;
 mod wanted;
 mod writer;
+pub(crate) mod zero_before_delete;
 
 pub(crate) use host_state::HostState;
 pub(crate) use resync::KernelTable;

@@ -10,6 +10,7 @@ use lvs_core::ipvs::plan::{Op, Scope, changes, step};
 use lvs_core::ipvs::table::{Forward, Server, ServiceKey, Table, Tunnel};
 use lvs_core::ipvs::{Ipvs, IpvsError};
 
+use super::zero_before_delete::ZeroBeforeDelete;
 use crate::config::server_order::ServerOrder;
 use crate::monitor::service::manual_edits::detect::{self, ServerEdits};
 use crate::scale_out::mh_order::{IdleWeights, order_for_mh};
@@ -33,6 +34,8 @@ pub(crate) struct Reconciler<I> {
     is_decision_deferred: bool,
     /// True if the kernel silently replaces other tunnel types with IPIP, as Linux before 5.3 does.
     has_only_ipip: bool,
+    /// True if a server gets weight 0 just before it is deleted. These edits are neither counted nor returned.
+    pub(crate) zeroes_before_delete: bool,
 }
 
 /// A callback that receives the detected manual edits. It returns the new desired table, or `None` to revert them all.
@@ -54,6 +57,7 @@ impl<I: Ipvs> Reconciler<I> {
             cleared: BTreeSet::new(),
             is_decision_deferred: false,
             has_only_ipip: false,
+            zeroes_before_delete: false,
         }
     }
 
@@ -61,7 +65,7 @@ impl<I: Ipvs> Reconciler<I> {
     /// and those that were rejected. After a rejection, the caller should resync.
     pub(crate) fn apply(&mut self, want: Table, gone: &BTreeSet<ServiceKey>) -> (usize, Vec<RejectedOp>) {
         let ops = self.difference(&want, gone);
-        let refused = self.ipvs.load(&ops, &mut || None).refused;
+        let refused = self.load(&ops);
         if !refused.is_empty() {
             return (ops.count(), self.record_results(&ops, refused).1);
         }
@@ -223,8 +227,17 @@ impl<I: Ipvs> Reconciler<I> {
     }
 
     fn send(&mut self, ops: &OpList) -> (Vec<Op>, Vec<RejectedOp>) {
-        let refused = self.ipvs.load(ops, &mut || None).refused;
+        let refused = self.load(ops);
         self.record_results(ops, refused)
+    }
+
+    /// Sends the operations, and returns the index and the error of each rejected one.
+    fn load(&mut self, ops: &OpList) -> Vec<(usize, IpvsError)> {
+        if !self.zeroes_before_delete {
+            return self.ipvs.load(ops, &mut || None).refused;
+        }
+        let extended = ZeroBeforeDelete::new(ops, &self.mirror);
+        extended.original_refusals(self.ipvs.load(&extended.ops, &mut || None).refused)
     }
 
     /// Records the successful operations in the cached table. Returns the applied and the rejected operations.

@@ -35,6 +35,25 @@ fn sends_only_differences_and_keeps_foreign_services() {
 }
 
 #[test]
+fn weight_0_before_a_deletion_is_neither_counted_nor_returned() {
+    let mut k = reconciler(&table(&[(80, &[1, 2, 3])]));
+    k.zeroes_before_delete = true;
+    assert_eq!(k.apply(table(&[(80, &[2, 3])]), &BTreeSet::new()), (1, Vec::new()));
+
+    let (done, refused) = k.resync(&table(&[(80, &[3])]), &BTreeSet::new(), &mut |_| None).unwrap();
+    assert!(matches!((&done[..], &refused[..]), ([Op::DelServer(..)], [])), "{done:?}");
+    assert_eq!(k.ipvs.table, table(&[(80, &[3])]));
+
+    let sent = [
+        "-e -t 10.0.0.100:80 -r 10.0.0.1:80 -g -w 0",
+        "-d -t 10.0.0.100:80 -r 10.0.0.1:80",
+        "-e -t 10.0.0.100:80 -r 10.0.0.2:80 -g -w 0",
+        "-d -t 10.0.0.100:80 -r 10.0.0.2:80",
+    ];
+    assert_eq!(Vec::from_iter(k.ipvs.log.iter().map(Op::to_string)), sent);
+}
+
+#[test]
 fn flush_and_restore_is_not_a_manual_edit() {
     let want = table(&[(80, &[1, 2])]);
     for (op, asked) in [(Op::Flush, 0), (Op::DelService(key(80)), 0), (Op::DelService(key(81)), 1)] {
