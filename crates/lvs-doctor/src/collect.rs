@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use lvs_core::addr::Endpoint;
+use lvs_core::internal::KernelVersion;
 use lvs_core::runtime::config;
 use lvs_core::runtime::daemon::start_failure;
 use lvs_core::runtime::firewall::{Ruleset, rulesets};
@@ -55,6 +56,7 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
 
     let config = configuration::load(file, id, &daemons, checked)?;
     let mut evidence = Evidence { host: config::host_name(), config, daemons, ..Evidence::default() };
+    evidence.kernel = KernelVersion::running();
     evidence.network.addresses = config::addresses();
     evidence.scripts_dir = programs::scripts_dir();
     let is_real_server = is_real_server(&evidence, has_daemon);

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::conf::model::{Check, Command, Instance, Notify, VirtualServer};
 use lvs_core::conf::{Config, Place};
+use lvs_core::internal::KernelVersion;
 use lvs_core::ipvs::Stats;
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
 use lvs_core::runtime::firewall::{Field, Rule, Ruleset};
@@ -41,6 +42,7 @@ use crate::observe::units::Units;
 #[derive(Debug, Default)]
 pub(crate) struct Evidence {
     pub host: String,
+    pub kernel: Option<KernelVersion>,
     pub is_director: bool,
     /// The directory in which copy-director.sh is installed.
     pub scripts_dir: PathBuf,

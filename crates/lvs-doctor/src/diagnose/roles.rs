@@ -8,7 +8,7 @@ use lvs_protocol::doctor::{Service, Verdict};
 use lvs_protocol::findings;
 
 use super::host::loopback_role::{self, Role};
-use super::host::{config_findings, daemons, next_boot, options, real_server};
+use super::host::{config_findings, daemons, kernel, next_boot, options, real_server};
 use super::services::{
     floating_ips, health_checks, ipvs_table, reverse_path, rs_prep_findings, virtual_services,
 };
@@ -68,6 +68,7 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
         without_role(evidence, &mut found);
     }
 
+    kernel::diagnose(evidence.kernel, &mut found);
     add_socket_options(daemons, &mut found);
     next_boot::mark_temporary_fixes(&mut found);
     let [planned_failover, crash] = [connection_sync::planned_failover(evidence), crash]

@@ -2,6 +2,7 @@ use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::{Env, NoFiles, parse};
+use lvs_core::internal::KernelVersion;
 use lvs_core::ipvs::table::Protocol;
 use lvs_core::runtime::firewall::Ruleset;
 use lvs_core::sys::rtnl::Link;
@@ -160,6 +161,14 @@ fn release_is_a_problem_only_when_forgotten_or_nobody_took_over() {
     assert_eq!(released(60, &[]), [""; 0]);
     assert_eq!(released(7200, &[]), ["released"]);
     assert_eq!(released(60, &[("no-holder", "10.0.0.1")]), ["released", "no-holder"]);
+}
+
+#[test]
+fn unsupported_kernel_is_a_note() {
+    for (major, minor, notes) in [(3, 10, &["old-kernel"][..]), (4, 18, &[]), (5, 4, &[])] {
+        let kernel = Some(KernelVersion::new(major, minor));
+        assert_notes(&Evidence { kernel, ..master("", &["0.0.0.0:80"]) }, notes);
+    }
 }
 
 #[test]

@@ -97,7 +97,7 @@ codes! {
     ShellSyntax, UnquotedCommand, UnknownName, UntrackedScript, WeightInGroup, UnknownOption, WrittenTwice,
     BadNumber, OutOfRange, WeightNoFailover, NopreemptDiffers, Redirected, ArpRules, VipStranger, VipOnly,
     SloppyTcp = "sloppy_tcp", Drained, UnsavedChanges, Failover, Replica, Persistence, NotChecked, NotTested,
-    NoMulticast, NotEnabled, KeepalivedEnabled, OptionsChanged, VipOnOtherInterface, AuthHmac
+    NoMulticast, NotEnabled, KeepalivedEnabled, OptionsChanged, VipOnOtherInterface, AuthHmac, OldKernel
         => UNSPECIFIC_EFFECT;
 }
 
