@@ -6,6 +6,7 @@ mod modes;
 mod paths;
 mod secrets;
 mod strict;
+mod unreadable_table;
 
 use lab::Host;
 

@@ -76,6 +76,9 @@ fn director(host: &HostState, observed: &Observed, held: &Address) -> Option<Str
     if host.addresses_of(addr).any(|held| host.lacks_arp(&held.device)) {
         return None;
     }
+    if observed.ipvs_error.is_some() {
+        return Some("IPVS is loaded here, with a table that cannot be read".to_owned());
+    }
     observed.ipvs_table.services.keys().find_map(|key| match *key {
         ServiceKey::Addr { vip, .. } => {
             (vip.addr == addr).then(|| format!("IPVS here has a service for {addr}"))

@@ -96,11 +96,12 @@ fn not_checked(expected: &Expected, observed: &Observed) -> Vec<String> {
         let why = if geteuid().is_root() { "is nft or iptables installed?" } else { permission_hint() };
         format!("nat, conntrack-invalid, arp-rules: the rules cannot be listed: {why}")
     });
+    let table = observed.ipvs_error.as_ref().map(|error| format!("own-table: {error}"));
     let routers = observed.routers.unknown.iter().map(|why| format!("gateway-director: {why}"));
     let sctp = expected.served.iter().any(|served| served.protocol == Some(Protocol::Sctp));
     let sockets = sctp.then(|| "no-listener, rip-only, vip-only: SCTP sockets are not inspected".to_owned());
     let nat = observed.nat_replies.iter().filter_map(ReplyPath::not_checked);
-    rules.into_iter().chain(routers).chain(sockets).chain(nat).collect()
+    rules.into_iter().chain(table).chain(routers).chain(sockets).chain(nat).collect()
 }
 
 fn desired_state(dir: &Path, args: &Args, file: Option<&Path>, host: &HostState) -> Result<Expected> {

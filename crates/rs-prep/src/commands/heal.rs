@@ -54,7 +54,9 @@ pub(crate) fn heal(args: &Args, out: &mut Output) -> Result<u8> {
     let host = Kernel::open()?.read()?;
     ensure_vip_on_device(&host, args)?;
     let mut wire = PacketSocket::on(&args.dev)?;
-    let mut survey = Survey::of(args.vip, &wire, &host, &ipvs_table())?;
+    // The table can only excuse other holders of the VIP, and announcing it needs no CAP_NET_ADMIN.
+    let table = ipvs_table().unwrap_or_default();
+    let mut survey = Survey::of(args.vip, &wire, &host, &table)?;
     resolve(&mut wire, &host, slice::from_mut(&mut survey), Timing::without_deadline(CONFLICT_TIMEOUT))?;
     let found = findings::evaluate(&survey);
     out.findings(&Vec::from_iter(found.iter().map(Finding::report)))?;

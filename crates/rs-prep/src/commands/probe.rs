@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use lvs_core::addr::{Endpoint, Mac};
-use lvs_core::ipvs::table::Forward;
+use lvs_core::ipvs::table::{Forward, Table};
 use lvs_core::runtime::cli::{dynamic_candidates, interfaces};
 use lvs_protocol::rs_prep::{DirectServer, Holder, ProbeReport};
 
@@ -68,7 +68,13 @@ fn duration(text: &str) -> Result<Duration> {
 /// # Errors
 /// Fails if the real servers cannot be determined or the interface cannot be used.
 pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
-    let mut table = ipvs_table();
+    let takes_servers_from_table = args.config.is_none() && args.real_server.is_empty();
+    let (mut table, table_error) = match ipvs_table() {
+        Ok(table) => (table, None),
+        Err(error) if takes_servers_from_table && args.port.is_some() => return Err(error),
+        // Finding the hosts that answer for the VIP needs no table.
+        Err(error) => (Table::default(), Some(error)),
+    };
     let needs_rules = table.services.iter().any(|(key, entry)| {
         key.vip().is_none_or(|at| {
             at.addr == args.vip && entry.servers.values().any(|s| s.forward == Forward::Masq)
@@ -76,7 +82,7 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
     });
     let rules = needs_rules.then(firewall::list_rules).flatten();
     let marks = rules.as_ref().map_or(&[][..], |rules| &rules.marks);
-    if args.config.is_none() && args.real_server.is_empty() && !args.json {
+    if takes_servers_from_table && table_error.is_none() && !args.json {
         for rip in removed_servers::find(&table, args.vip, args.port, marks) {
             out.remark(format_args!(
                 "{rip}: not tested, because tcpcheck has removed it from the table; run 'tcpcheck explain {rip}', or for \
@@ -125,7 +131,10 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
     let mut found = findings::evaluate(&survey);
     found.extend(others.iter().flat_map(findings::evaluate));
     found.extend(routed.iter().filter_map(RoutedResult::finding));
-    let report = report(&survey, &others, &routed, &found);
+    let mut report = report(&survey, &others, &routed, &found);
+    if let Some(error) = table_error.filter(|_| takes_servers_from_table) {
+        report.not_checked.push(format!("leak, announces: the real servers are unknown: {error}"));
+    }
     if args.json {
         out.line(serde_json::to_string(&report)?)?;
     } else {

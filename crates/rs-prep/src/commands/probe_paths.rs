@@ -24,7 +24,7 @@ const RULES_TIMEOUT: Duration = Duration::from_millis(1500);
 /// Runs `probe-paths`. The exit status is 0 whatever the probes find.
 ///
 /// # Errors
-/// Fails if standard input is not a query, or if this host's addresses and routes cannot be read.
+/// Fails if standard input is not a query, or if this host's addresses, routes or IPVS table cannot be read.
 pub(crate) fn probe_paths(out: &mut Output) -> Result<u8> {
     let timing = Timing { timeout: RESPONSE_TIMEOUT, deadline: Some(clock::now() + PROBING_TIME) };
     let query: PathQuery = serde_json::from_reader(io::stdin().lock()).map_err(|error| {

@@ -225,22 +225,22 @@ impl Kernel {
     }
 }
 
-/// Returns the IPVS table of this network namespace, or an empty table if it is unavailable.
-pub(crate) fn ipvs_table() -> Table {
+/// Returns the IPVS table of this network namespace. It is empty if IPVS is not loaded.
+pub(crate) fn ipvs_table() -> Result<Table> {
     query_ipvs(Client::read)
 }
 
 /// Returns the roles of the running IPVS sync daemons.
-pub(crate) fn sync_daemons() -> Vec<DaemonRole> {
-    query_ipvs(Client::daemons).iter().map(|daemon| daemon.role).collect()
+pub(crate) fn sync_daemons() -> Result<Vec<DaemonRole>> {
+    Ok(query_ipvs(Client::daemons)?.iter().map(|daemon| daemon.role).collect())
 }
 
-/// Queries IPVS without loading the module. Returns the default value if it is not loaded or the query fails.
-fn query_ipvs<T: Default>(query: impl FnOnce(&mut Client) -> Result<T, IpvsError>) -> T {
+/// Queries IPVS without loading the module. Returns the default value if it is not loaded.
+fn query_ipvs<T: Default>(query: impl FnOnce(&mut Client) -> Result<T, IpvsError>) -> Result<T> {
     if !Path::new("/proc/net/ip_vs").exists() {
-        return T::default();
+        return Ok(T::default());
     }
-    Client::open().ok().and_then(|mut client| query(&mut client).ok()).unwrap_or_default()
+    Ok(query(&mut Client::open()?)?)
 }
 
 /// Writes a sysctl and verifies it, because some containers accept the write but ignore it.

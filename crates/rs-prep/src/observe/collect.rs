@@ -42,6 +42,8 @@ pub(crate) struct Observed {
     pub ipvs_table: Table,
     /// The roles of the running IPVS sync daemons.
     pub sync_daemons: Vec<DaemonRole>,
+    /// Why the table and the sync daemons are unknown. Both are then empty.
+    pub ipvs_error: Option<String>,
     /// The configuration that applies at the next boot.
     pub boot: BootConfig,
     /// The VIPs that `persist` has stored.
@@ -67,6 +69,10 @@ impl Observed {
 /// Collects all observations. Unreadable sources yield empty values, or `None` for the firewall rules.
 pub(crate) fn observe(kernel: &mut Kernel, host: &HostState, expected: &Expected) -> Observed {
     let routing = route_lookups::look_up(host, expected, |flow| kernel.route_lookup(flow));
+    let (ipvs_table, sync_daemons, ipvs_error) = match (ipvs_table(), sync_daemons()) {
+        (Ok(table), Ok(daemons)) => (table, daemons, None),
+        (Err(error), _) | (_, Err(error)) => (Table::default(), Vec::new(), Some(error.to_string())),
+    };
     Observed {
         listeners: listeners(),
         rules: firewall::list_rules(),
@@ -76,8 +82,9 @@ pub(crate) fn observe(kernel: &mut Kernel, host: &HostState, expected: &Expected
         filtering_nics: route_lookups::filtering_nics(host, &expected.vips, |flow| kernel.route_lookup(flow)),
         rp_filter_drops: proc_net::counter("netstat", "IPReversePathFilter"),
         announcing_ifcfg: boot_config::announcing_ifcfg_files(),
-        ipvs_table: ipvs_table(),
-        sync_daemons: sync_daemons(),
+        ipvs_table,
+        sync_daemons,
+        ipvs_error,
         boot: boot_config::read_config(Path::new("/")),
         persisted: Persisted::read(),
         has_network_manager: !discovery::running(&["NetworkManager"]).is_empty(),

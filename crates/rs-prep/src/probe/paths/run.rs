@@ -27,9 +27,9 @@ const MAX_PATHS: usize = 10_000;
 /// Returns the result for each path of the query. `rules` is `None` if they are unknown.
 ///
 /// # Errors
-/// Fails if this host's addresses and routes cannot be read.
+/// Fails if this host's addresses, routes or IPVS table cannot be read.
 pub(crate) fn observe(query: &PathQuery, rules: Option<&Rules>, timing: Timing) -> Result<Vec<Observation>> {
-    let (host, table, mut rtnl) = (Kernel::open()?.read()?, ipvs_table(), Rtnl::open()?);
+    let (host, table, mut rtnl) = (Kernel::open()?.read()?, ipvs_table()?, Rtnl::open()?);
     let mut results = BTreeMap::new();
     let mut by_device: BTreeMap<&str, Vec<Route<'_>>> = BTreeMap::new();
     for path in query.paths.iter().take(MAX_PATHS).take_while(|_| !timing.has_expired()) {
