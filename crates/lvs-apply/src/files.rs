@@ -18,7 +18,7 @@ pub(crate) struct Files {
 #[derive(Default)]
 struct Paths {
     configs: Vec<PathBuf>,
-    drain_file: Option<PathBuf>,
+    inputs: Vec<PathBuf>,
 }
 
 #[derive(PartialEq)]
@@ -26,7 +26,7 @@ struct Contents {
     options: [Vec<String>; 2],
     /// The fingerprints cover the included files too.
     configs: Vec<LoadedConfig>,
-    drains: Option<Vec<u8>>,
+    inputs: Vec<Option<Vec<u8>>>,
 }
 
 impl Files {
@@ -36,7 +36,7 @@ impl Files {
         for daemon in DAEMONS {
             if let Some(invocation) = Presence::query(daemon)?.invocation() {
                 paths.configs.extend(invocation.config_file());
-                paths.drain_file = paths.drain_file.or(invocation.drain_file());
+                paths.inputs.extend(invocation.input_files(daemon));
             }
         }
         paths.configs.dedup();
@@ -55,7 +55,7 @@ impl Paths {
             // The reload of the `keepalived` command may start the other daemon with this file.
             configs.extend([Tool::Tcpcheck, Tool::Vrrpd].map(|tool| LoadedConfig::read(path, tool)));
         }
-        let drains = self.drain_file.as_ref().and_then(|path| file::read(path).ok());
-        Contents { options: DAEMONS.map(options_file::words), configs, drains }
+        let inputs = self.inputs.iter().map(|path| file::read(path).ok()).collect();
+        Contents { options: DAEMONS.map(options_file::words), configs, inputs }
     }
 }

@@ -5,10 +5,10 @@ use std::net::TcpStream;
 use lab::fixtures::example_cluster::FILE;
 use lab::fixtures::readme_setup::RULES_FILE;
 use lab::fixtures::units::OPTIONS_FILE;
-use lab::{SECONDS, wait};
+use lab::{Host, SECONDS, wait};
 
 use crate::cluster::Cluster;
-use crate::files::{Setup, VIP, edit};
+use crate::files::{Files, Setup, VIP, edit};
 use crate::run::{apply_twice, lvs_apply};
 
 #[test]
@@ -55,6 +55,35 @@ fn options_and_unsaved_edits_are_shown() {
     assert!(text.starts_with("Nothing has changed.\n") && text.contains("-r 10.0.0.2:80"), "{text}");
     host.ok(text.split_once("to drop them: ").expect("a command").1.trim());
     assert_eq!(host.ok("lvs-apply"), "Nothing has changed.\n");
+}
+
+#[test]
+fn changed_password_and_key_files_are_applied() {
+    let signing = "nopreempt\nauth_hmac {\nkey 1 file:/etc/lvs/secret\nactive_key 1\n}";
+    for (setup, path, old, new, instance) in [
+        (
+            Setup::Recommended,
+            OPTIONS_FILE,
+            "--nopreempt",
+            "--nopreempt --password-file /etc/lvs/secret",
+            "vrid-51",
+        ),
+        (Setup::KeepalivedConf, FILE, "nopreempt", signing, "VI_1"),
+    ] {
+        let mut cluster = Cluster::boot(Files::new(setup));
+        let write_secret = |host: &Host, byte: &str| {
+            host.write("/etc/lvs/secret", &format!("hex:{}\n", byte.repeat(32)));
+            host.ok("chmod 600 /etc/lvs/secret");
+        };
+        write_secret(&cluster.master.host, "a1");
+        edit(&cluster.master.host, path, old, new);
+        cluster.start();
+
+        let host = &cluster.master.host;
+        lvs_apply(host, "", "unchanged");
+        write_secret(host, "b2");
+        assert_eq!(apply_twice(host).changes(), [format!("other settings of instance {instance}")]);
+    }
 }
 
 #[test]

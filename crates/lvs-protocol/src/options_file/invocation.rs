@@ -22,6 +22,8 @@ use crate::vrrpd::run_dir;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// The daemons' options that name a file to read, apart from the configuration.
+const INPUT_FILE_OPTIONS: [&str; 2] = ["--drain-file", "--password-file"];
 
 /// The command line and the configuration of a running daemon.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -67,9 +69,17 @@ impl Invocation {
         ConfigSource::of(self.config.as_ref()).map(|source| source.file.into())
     }
 
-    /// Returns the `--drain-file` that a reload reads.
-    pub fn drain_file(&self) -> Option<PathBuf> {
-        Some(self.directory.clone().unwrap_or_default().join(value_in(&self.arguments, "--drain-file")?))
+    /// Returns the other files that the options of `daemon` name, and that a reload reads.
+    pub fn input_files(&self, daemon: Daemon) -> Vec<PathBuf> {
+        let directory = self.directory.clone().unwrap_or_default();
+        let mut files = Vec::new();
+        for option in INPUT_FILE_OPTIONS {
+            // A reload also applies the options file, which may have changed since the start.
+            let in_options_file = value(daemon, option);
+            let path = in_options_file.as_deref().or(value_in(&self.arguments, option));
+            files.extend(path.map(|path| directory.join(path)));
+        }
+        files
     }
 
     /// Returns true if the daemon has a configuration file that has changed since it was loaded, or may have.

@@ -17,7 +17,7 @@ pub use daemon_config::{ConfigSource, DaemonConfig, GarpIntervals, LinkDelay, Re
 pub use from_conf::from_keepalived_conf;
 pub use instance_spec::Spec;
 pub use routes_and_rules::IpLine;
-pub(crate) use summary::{CONNECTION_SYNC, summarize};
+pub(crate) use summary::{CONNECTION_SYNC, have_secrets_changed, summarize};
 pub use vip::{Vip, Vmac};
 
 #[cfg(test)]

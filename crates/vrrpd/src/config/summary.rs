@@ -12,6 +12,8 @@ use crate::protocol::packet::Version;
 
 /// The member of the global section that exists if connections are synchronized.
 pub(crate) const CONNECTION_SYNC: &str = "the connection sync";
+/// The advertisement rule that covers the password.
+const AUTHENTICATION: &str = "authentication";
 
 /// Returns the summary.
 pub(crate) fn summarize(config: &DaemonConfig) -> Settings {
@@ -32,6 +34,19 @@ pub(crate) fn summarize(config: &DaemonConfig) -> Settings {
         settings.advert_rules.insert(spec.name.clone(), rules);
     }
     settings
+}
+
+/// Returns true if an instance has another password or other keys than in `loaded`. Their files can change while the
+/// options and keepalived.conf stay the same.
+pub(crate) fn have_secrets_changed(config: &DaemonConfig, loaded: &Settings) -> bool {
+    for spec in &config.instances {
+        let Some(old) = loaded.advert_rules.get(&spec.name) else { continue };
+        let new = advert_rules(spec);
+        if old.keys != new.keys || old.matching.get(AUTHENTICATION) != new.matching.get(AUTHENTICATION) {
+            return true;
+        }
+    }
+    false
 }
 
 fn global_section(config: &DaemonConfig) -> Section {
@@ -132,7 +147,7 @@ fn advert_rules(spec: &Spec) -> AdvertRules {
     let interval = (filter.version == Version::V2).then_some(filter.advert_interval.as_secs());
     let matching = [
         ("VRRP version or interval", digest_of_fields(&(filter.version, interval))),
-        ("authentication", digest_of_fields(&(filter.auth, &spec.ah_key))),
+        (AUTHENTICATION, digest_of_fields(&(filter.auth, &spec.ah_key))),
         ("multicast group or use of unicast", digest(&filter.peers.is_empty().then_some(spec.mcast_group))),
     ];
     let keys = spec.auth_hmac.iter().flat_map(|hmac| &hmac.keys);

@@ -19,7 +19,7 @@ use crate::commands::args::DaemonArgs;
 use crate::commands::client::read;
 use crate::commands::output::print_error;
 use crate::config::load_file::{ConfigFile, NothingToDo};
-use crate::config::{DaemonConfig, Spec, StaticConfig};
+use crate::config::{DaemonConfig, Spec, StaticConfig, have_secrets_changed};
 use crate::daemon::check_interfaces;
 use crate::host::snapshot::HostSnapshot;
 use crate::host::vip_subnets;
@@ -87,12 +87,13 @@ fn plan() -> Result<Plan<Vip>> {
     if args.config_path().is_some() {
         plan.warnings.extend(vip_subnets::warnings(&config.instances, &host));
     }
-    if !has_changed {
+    let loaded = presence.invocation().and_then(Invocation::settings);
+    plan.has_changed |= loaded.is_some_and(|loaded| have_secrets_changed(&config, loaded));
+    if !plan.has_changed {
         return Ok(plan);
     }
 
     plan.settling_time = differences::settling_time(&config);
-    let loaded = presence.invocation().and_then(Invocation::settings);
     if is_running {
         plan.differences = differences::list(&routers, loaded, &config);
         plan.differences.extend(have_other_changes.then(|| Difference::Other("vrrpd".to_owned())));
