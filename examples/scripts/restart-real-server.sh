@@ -1,7 +1,7 @@
 #!/bin/bash
 # Drains this real server on all directors at once, and runs a command. Run it
 # on one server at a time:
-#   restart-real-server.sh /srv/draining 192.168.15.111:443 https://localhost/healthz systemctl restart app
+#   restart-real-server.sh /etc/nginx/draining 192.168.15.111:443 https://localhost/healthz systemctl restart app
 # The health page at the URL must fail while the file exists. The directors must
 # check that page with `tcpcheck watch --reset-after TIME`, where TIME exceeds
 # NOTICE_TIME plus GRACE_TIME. --quiescent or inhibit_on_failure work too, with

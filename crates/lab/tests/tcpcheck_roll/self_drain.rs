@@ -25,7 +25,7 @@ impl Server {
         host.ok("ip route add default via 10.0.0.254");
         host.ok("rs-prep up 10.0.1.100");
         let health_page =
-            manual::block("operating#let-a-server-drain-itself:1").replace("/srv/draining", FILE);
+            manual::block("operating#let-a-server-drain-itself:1").replace("/etc/nginx/draining", FILE);
         let config = format!(
             "daemon off; user root; pid /run/nginx.pid; events {{}} http {{ access_log off; server {{ listen 80; root /run;
              location /slow {{ limit_rate 1000; }} location / {{ return 200 ok; }} {health_page} }}
