@@ -38,13 +38,7 @@ pub(crate) fn whole(mut input: impl Read) -> Result<Vec<u8>, InputError> {
     // JSON may be one line.
     let mut lines = None;
     while input.by_ref().take(MAX_LINE_BYTES as u64).read_to_end(&mut chunk)? > 0 {
-        // Test first: one byte beyond the limit would double the buffer.
-        if text.len() + chunk.len() > MAX_INPUT_BYTES {
-            return Err(InputError::TooLarge);
-        }
-        text.try_reserve(chunk.len()).map_err(io::Error::from)?;
-        text.append(&mut chunk);
-
+        append(&mut text, &mut chunk)?;
         let lines =
             *lines.get_or_insert_with(|| detect_format(&String::from_utf8_lossy(&text)) != InputFormat::Json);
         while let Some(length) = text[start..].iter().take(MAX_LINE_BYTES + 1).position(|b| *b == b'\n') {
@@ -55,6 +49,16 @@ pub(crate) fn whole(mut input: impl Read) -> Result<Vec<u8>, InputError> {
         }
     }
     Ok(text)
+}
+
+/// Moves `chunk` to the end of `text`. The size is tested first, because one byte beyond the limit would double the buffer.
+fn append(text: &mut Vec<u8>, chunk: &mut Vec<u8>) -> Result<(), InputError> {
+    if text.len() + chunk.len() > MAX_INPUT_BYTES {
+        return Err(InputError::TooLarge);
+    }
+    text.try_reserve(chunk.len()).map_err(io::Error::from)?;
+    text.append(chunk);
+    Ok(())
 }
 
 #[cfg(test)]
@@ -74,6 +78,13 @@ mod tests {
         assert_eq!(whole(most.as_slice()).unwrap().len(), MAX_LINE_BYTES);
         let text = b"-A -f 1\n".repeat(MAX_LINE_BYTES / 4);
         assert_eq!(whole(text.as_slice()).unwrap(), text);
+    }
+
+    #[test]
+    fn the_buffer_never_grows_beyond_the_limit() {
+        let mut text = vec![0; MAX_INPUT_BYTES];
+        assert!(matches!(append(&mut text, &mut vec![0]), Err(InputError::TooLarge)));
+        assert_eq!(text.capacity(), MAX_INPUT_BYTES);
     }
 
     #[test]
