@@ -3,11 +3,11 @@
 use std::net::SocketAddr;
 
 use lab::fixtures::example_cluster::FILE;
+use lab::fixtures::programs;
 use lab::fixtures::readme_setup::RULES_FILE;
 use lab::{Host, SECONDS, wait};
 
 use crate::machine::Machine;
-use crate::programs;
 use crate::setup::{B, Kind, SPARE, Setup};
 use crate::site::Site;
 

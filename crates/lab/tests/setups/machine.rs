@@ -4,12 +4,11 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use lab::fixtures::example_cluster::FILE;
 use lab::fixtures::readme_setup::RULES_FILE;
-use lab::fixtures::units;
+use lab::fixtures::{programs, units};
 use lab::{Daemon, Host, Lab, Line, SECONDS};
 use lvs_core::time::Time;
 
 use crate::application::Application;
-use crate::programs;
 use crate::setup::{DIRECTORS, GATEWAY, Kind, Node, Setup, adapt};
 
 const USAGE_ERROR: i32 = 2;

@@ -11,13 +11,14 @@ mod clients;
 mod event;
 mod expected;
 mod machine;
-mod programs;
 mod sessions;
 mod setup;
 mod site;
 
 use std::path::PathBuf;
 use std::{env, fs};
+
+use lab::fixtures::programs;
 
 use crate::cell::Cell;
 use crate::event::Event;

@@ -2,10 +2,10 @@
 
 use std::iter::zip;
 
+use lab::fixtures::programs;
 use lab::{SECONDS, pause, wait};
 
 use crate::clients::Flow;
-use crate::programs;
 use crate::setup::{A, B, DIRECTORS, Node, S1, S2, S3, S4, Setup};
 use crate::site::Site;
 

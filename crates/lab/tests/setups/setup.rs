@@ -6,12 +6,11 @@ use std::time::Duration;
 use lab::SECONDS;
 use lab::fixtures::example_cluster::{CONFIG, VIP};
 use lab::fixtures::manual::{between, block};
+use lab::fixtures::programs;
 use lab::fixtures::readme_setup::{
     FAIL_OPEN_OPTIONS, FAST_SERVICE, RESET_OPTION, RULES_FILE, STICKY_OPTION, fast_options, fast_tuning,
     readme_options,
 };
-
-use crate::programs;
 
 const DEFAULT_TIMEOUT_SECONDS: usize = 3;
 const CHECK_ATTEMPTS: usize = 3;

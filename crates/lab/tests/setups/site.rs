@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use lab::fixtures::programs;
 use lab::{Daemon, Lab, SECONDS, pause, wait};
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
 
 use crate::clients::{Clients, Sample};
 use crate::machine::{Machine, Mistake, Rejected};
-use crate::programs;
 use crate::setup::{A, B, DIRECTORS, Kind, Node, Setup};
 
 /// The number of check intervals within which every setup must have reacted to an event. The slowest reactions, the
