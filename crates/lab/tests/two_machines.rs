@@ -200,6 +200,22 @@ fn proxy_survives_evacuation_of_a_new_master() {
     wait(180 * SECONDS, "the evacuation", || evacuation.log().contains("is evacuated"));
 }
 
+#[test]
+fn roll_leaves_expire_nodest_conn_off_for_the_own_server() {
+    let _serial = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut machines = TwoMachines::new(&split_config(), [Side::Ours, Side::Ours]);
+    machines.machines.iter_mut().for_each(|director| director.options = "--by-vip");
+    machines.start();
+    let [a, b] = machines.machines.each_ref().map(|machine| &machine.host);
+    b.ok("vrrpd release --require-successor");
+    wait(20 * SECONDS, "all servers on a", || a.ok("ipvsctl -Sn").matches("-w 1").count() == 4);
+    a.script("/etc/update", "echo \"$1 has $(sysctl -n net.ipv4.vs.expire_nodest_conn)\"");
+
+    let output = a.ok("tcpcheck roll --settle 0 192.168.15.102 192.168.15.101 -- /etc/update");
+
+    assert!(output.contains("192.168.15.102 has 1") && output.contains("192.168.15.101 has 0"), "{output}");
+}
+
 /// Only `expire_nodest_conn` can move a UDP flow, and the peer's entry would send that flow back.
 #[test]
 fn evacuation_of_the_own_server_refuses_udp_services() {

@@ -1,12 +1,15 @@
-//! The sysctls below `net.ipv4.vs`: their names, their values, and which values are only temporary.
+//! The sysctls below `net.ipv4.vs`: their names and values, which values are temporary, and when a change is safe.
 //!
 //! They apply to the whole network namespace, and exist only while the module `ip_vs` is loaded.
 
 use std::fmt;
 use std::io;
+use std::net::IpAddr;
 use std::path::PathBuf;
 
+use lvs_core::runtime::config::addresses;
 use lvs_core::runtime::ownership::service_owner::watch_file;
+use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::sysctl::{self, Key, SysctlError};
 
 const PREFIX: &str = "net.ipv4.vs.";
@@ -129,6 +132,14 @@ impl IpvsSysctl {
         self.value() == Some(0)
     }
 
+    /// Returns true if a command may turn the sysctl on, or advise that.
+    ///
+    /// If two directors forward to each other, `expire_nodest_conn` moves a reused port from this host's own server to
+    /// the peer. The peer's synchronized entry then sends it back for as long as the client retries.
+    pub fn is_safe_in(self, layout: Layout) -> bool {
+        self != Self::ExpireNodestConn || !layout.may_loop()
+    }
+
     /// Returns the empty file that exists while `tcpcheck watch --reset-after` has turned this sysctl on.
     ///
     /// The daemon creates the file before it turns the sysctl on, and removes it after it has turned the sysctl off.
@@ -157,6 +168,44 @@ impl IpvsSysctl {
     }
 }
 
+/// The facts that show whether this director and its peer forward to each other. An unknown fact is false.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Layout {
+    /// True if `tcpcheck watch` has the option `--by-vip`.
+    pub has_by_vip: bool,
+    /// True if this host is one of the real servers in question.
+    pub is_real_server: bool,
+    /// True if one of the kernel's sync daemons runs.
+    pub has_sync_daemon: bool,
+    /// True if [`IpvsSysctl::BackupOnly`] is on.
+    pub is_backup_only: bool,
+}
+
+impl Layout {
+    /// Reads from the kernel the layout for a change that concerns these real servers.
+    ///
+    /// # Errors
+    /// The sync daemons cannot be listed.
+    pub fn read(servers: impl IntoIterator<Item = IpAddr>) -> io::Result<Self> {
+        let own = addresses();
+        if !servers.into_iter().any(|server| own.contains(&server)) {
+            return Ok(Self::default());
+        }
+
+        let daemons = Client::open().map_err(io::Error::other)?.daemons().map_err(io::Error::other)?;
+        Ok(Self {
+            is_real_server: true,
+            has_sync_daemon: !daemons.is_empty(),
+            is_backup_only: IpvsSysctl::BackupOnly.is_on(),
+            ..Self::default()
+        })
+    }
+
+    fn may_loop(self) -> bool {
+        self.has_by_vip || (self.is_real_server && self.has_sync_daemon && !self.is_backup_only)
+    }
+}
+
 /// Returns the key of a sysctl that lvs-core's `sysctl_advice` calls by its [short name](IpvsSysctl::short_name).
 pub fn key_of(short_name: &str) -> Key {
     Key::path(&format!("{PREFIX}{short_name}").replace('.', "/"))
@@ -180,6 +229,22 @@ mod tests {
             assert_eq!(sysctl.key().to_string(), sysctl.name());
             assert_eq!(sysctl.path(), PathBuf::from("/proc/sys/net/ipv4/vs").join(sysctl.short_name()));
             assert_eq!(IpvsSysctl::from_short_name(sysctl.short_name()), Some(sysctl));
+        }
+    }
+
+    #[test]
+    fn expire_nodest_conn_is_unsafe_if_the_peer_forwards_to_this_host() {
+        let both_roles = Layout { is_real_server: true, has_sync_daemon: true, ..Layout::default() };
+        for (layout, is_safe) in [
+            (Layout::default(), true),
+            (Layout { has_by_vip: true, ..Layout::default() }, false),
+            (both_roles, false),
+            (Layout { is_backup_only: true, ..both_roles }, true),
+            (Layout { has_sync_daemon: false, ..both_roles }, true),
+            (Layout { is_real_server: false, ..both_roles }, true),
+        ] {
+            assert_eq!(IpvsSysctl::ExpireNodestConn.is_safe_in(layout), is_safe, "{layout:?}");
+            assert!(IpvsSysctl::ExpireQuiescentTemplate.is_safe_in(layout), "{layout:?}");
         }
     }
 

@@ -74,22 +74,41 @@ impl Sysctls {
     pub(crate) fn enable(&mut self, sysctl: IpvsSysctl) -> Result<()> {
         if sysctl.read()? == Some(0) {
             self.enabled.insert(sysctl.key());
-            file::replace_run_file(&self.state_file, &serde_json::to_vec(&self.enabled)?)
-                .with_context(|| self.state_file.display().to_string())?;
+            self.save()?;
             sysctl.write(1)?;
         }
         Ok(())
     }
 
+    /// Restores one sysctl before the others, if a roll has turned it on.
+    pub(crate) fn disable(&mut self, sysctl: IpvsSysctl) -> Result<()> {
+        if self.enabled.contains(&sysctl.key()) {
+            turn_off(&sysctl.key())?;
+            self.enabled.remove(&sysctl.key());
+            self.save()?;
+        }
+        Ok(())
+    }
+
+    fn save(&self) -> Result<()> {
+        file::replace_run_file(&self.state_file, &serde_json::to_vec(&self.enabled)?)
+            .with_context(|| self.state_file.display().to_string())
+    }
+
     /// Turns the sysctls off again, unless `--reset-after` now needs one. Returns true if there were any.
     pub(crate) fn restore(&self) -> Result<bool> {
         for key in &self.enabled {
-            if sysctl::read(key)? == Some(1) && !lease::hand_over(key)? {
-                sysctl::write(key, 0)?;
-            }
+            turn_off(key)?;
         }
         // After a roll, this file does not exist.
         _ = file::remove(&run_file(1, EVACUATION_FILE_ENDING)?);
         Ok(file::remove(&self.state_file).is_ok())
     }
+}
+
+fn turn_off(key: &Key) -> Result<()> {
+    if sysctl::read(key)? == Some(1) && !lease::hand_over(key)? {
+        sysctl::write(key, 0)?;
+    }
+    Ok(())
 }

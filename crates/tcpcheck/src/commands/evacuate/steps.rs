@@ -5,13 +5,12 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::table::Table;
-use lvs_core::runtime::config::addresses;
 use lvs_core::sys::netlink::ipvs;
 use lvs_core::sys::output::Results;
 use lvs_core::sys::poll::Poll;
 use lvs_core::sys::{clock, file};
 use lvs_core::text::pluralize;
-use lvs_protocol::ipvs_sysctl::IpvsSysctl;
+use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
 use lvs_protocol::tcpcheck::{Client, Request};
 
 use super::end_conditions::{Fate, Sample, Traffic, drops_connections_at_once};
@@ -28,7 +27,6 @@ use crate::commands::drain_wait::{
 use crate::drain::evacuation::must_leave;
 use crate::sysctls::lease;
 use crate::sysctls::roll::Sysctls;
-use crate::table::backup_only::is_backup_only;
 
 /// How long the sysctls stay on after a removal, while the kernel drops the server's connections.
 const FLUSH_TIME: Duration = Duration::from_secs(2);
@@ -62,19 +60,6 @@ pub(crate) fn run(args: &ServersArgs, timeout: Duration) -> Result<()> {
     Ok(())
 }
 
-/// Returns true if one of the entries is this host, and a peer may forward by its copy of their connections.
-///
-/// That is the layout of `--by-vip`. `expire_nodest_conn` would move a reused port to the peer, which would send it back
-/// for as long as the client retries. TCP clients leave without that sysctl, because a director sees the connections of
-/// its own server close completely.
-fn may_loop(entries: &TableEntries) -> Result<bool> {
-    let own = addresses();
-    if is_backup_only() || !entries.iter().any(|(_, server)| own.contains(&server.addr)) {
-        return Ok(false);
-    }
-    Ok(!ipvs::Client::open()?.daemons()?.is_empty())
-}
-
 struct Evacuation<'a> {
     args: &'a ServersArgs,
     daemon: Client,
@@ -85,6 +70,8 @@ struct Evacuation<'a> {
     /// Those of the entries that the last step removes.
     leaving: TableEntries,
     drops_at_once: bool,
+    /// True if `expire_nodest_conn` must stay off. TCP clients still leave, because a director sees the connections of
+    /// its own server close completely.
     may_loop: bool,
 }
 
@@ -102,7 +89,8 @@ impl<'a> Evacuation<'a> {
 
         let release = file::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
         let drops_at_once = drops_connections_at_once(&release);
-        let may_loop = may_loop(&entries)?;
+        let layout = Layout::read(entries.iter().map(|(_, server)| server.addr))?;
+        let may_loop = !IpvsSysctl::ExpireNodestConn.is_safe_in(layout);
         Ok(Self { args, daemon: args.daemon.client()?, table, entries, leaving, drops_at_once, may_loop })
     }
 

@@ -11,7 +11,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::output::Results;
 use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
-use lvs_protocol::ipvs_sysctl::IpvsSysctl;
+use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
 use lvs_protocol::tcpcheck::{Client, DrainOwner, Drained, Request, RollState, WARNING_PREFIX};
 
 use super::observation::{Failure, Settling, Verdict};
@@ -117,16 +117,12 @@ fn roll_all(
     }
     // From here on, a signal ends the current step instead of the process.
     let signals = Wait::start(Duration::from_secs(u32::MAX.into()))?;
-    sysctls.enable(IpvsSysctl::ExpireNodestConn)?;
-    if plan.iter().any(|(_, state)| state.has_persistence) {
-        sysctls.enable(IpvsSysctl::ExpireQuiescentTemplate)?;
-    }
     let servers: Vec<Drained> = plan.iter().map(|(server, _)| *server).collect();
     let mut done = UpdatedServers::new(args.settle, args.strict);
     for (index, &(server, ref state)) in plan.iter().enumerate() {
         let step = Step { args, daemon, server, done: &done, is_repeat: state.drained_by.is_some() };
         let excused = step
-            .run(program, &signals)
+            .run(program, &signals, sysctls)
             .map_err(|e| anyhow!("{e:#}\n{}", step.what_remains(&servers[index..])))?;
         done.add(server, &excused, clock::now());
     }
@@ -146,10 +142,10 @@ struct Step<'a> {
 
 impl Step<'_> {
     /// Updates the server, and returns the earlier ones whose failures this may have caused.
-    fn run(&self, program: &Path, signals: &Wait) -> Result<Vec<Drained>> {
+    fn run(&self, program: &Path, signals: &Wait, sysctls: &mut Sysctls) -> Result<Vec<Drained>> {
         self.done.verify(self.daemon, self.args.wait, || Ok(signals.pause(POLL_INTERVAL)?))?;
         let began = clock::now();
-        self.drain()?;
+        self.drain(sysctls)?;
 
         let started = self.wait_for_connections(signals).and_then(|()| {
             self.print(&format!("running {}", self.args.command[0]));
@@ -192,8 +188,22 @@ impl Step<'_> {
         Ok(excused)
     }
 
-    fn drain(&self) -> Result<()> {
-        check_plan(&[(self.server, self.daemon.roll_state(self.server)?)], &LocalVips::read()?)?;
+    fn drain(&self, sysctls: &mut Sysctls) -> Result<()> {
+        let state = self.daemon.roll_state(self.server)?;
+        let has_persistence = state.has_persistence;
+        check_plan(&[(self.server, state)], &LocalVips::read()?)?;
+
+        // The daemon has responded since the roll took its lock, so it no longer turns a temporary value off.
+        let layout = Layout::read(self.daemon.entries(self.server)?.iter().map(|(_, server)| server.addr))?;
+        if IpvsSysctl::ExpireNodestConn.is_safe_in(layout) {
+            sysctls.enable(IpvsSysctl::ExpireNodestConn)?;
+        } else {
+            sysctls.disable(IpvsSysctl::ExpireNodestConn)?;
+        }
+        if has_persistence {
+            sysctls.enable(IpvsSysctl::ExpireQuiescentTemplate)?;
+        }
+
         let response = self.daemon.send(&Request::RollDrain(self.server))?;
         self.print(if self.is_repeat { "still drained by an earlier roll" } else { "drained" });
         response.lines().filter_map(|line| line.strip_prefix(WARNING_PREFIX)).for_each(warn);
