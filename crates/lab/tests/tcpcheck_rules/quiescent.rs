@@ -74,3 +74,10 @@ fn keepalived_conf_is_refused() {
     let output = site.director.run(&format!("tcpcheck watch --ipvs --config {FILE} --quiescent"));
     assert!(output.status == 2 && output.stderr.contains("inhibit_on_failure"), "{output}");
 }
+
+#[test]
+fn sysctl_is_not_advised_with_by_vip() {
+    let site = Site::new(&web(&[(1, 1), (2, 1)]));
+    let log = site.watch("--quiescent --by-vip").log();
+    assert!(!log.contains(WARNING), "{log}");
+}

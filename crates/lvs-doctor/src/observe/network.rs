@@ -29,6 +29,8 @@ pub(crate) struct Network {
     pub ignores_arp: bool,
     /// True if IPVS sends a new connection to the server of the last one from the same port, whatever its weight.
     pub keeps_server_on_port_reuse: bool,
+    /// True if IPVS forwards nothing while the backup sync daemon runs.
+    pub is_backup_only: bool,
 }
 
 impl Network {
@@ -132,6 +134,7 @@ pub(crate) fn read(floating: &BTreeSet<IpAddr>, balanced: &BTreeSet<IpAddr>) -> 
     let mut network = Network {
         links: rtnl.links()?,
         keeps_server_on_port_reuse: IpvsSysctl::ConnReuseMode.is_off(),
+        is_backup_only: IpvsSysctl::BackupOnly.is_on(),
         has_unforwarded_packets: proc_net::counter("snmp", "InAddrErrors") > 0,
         has_filtered_packets: proc_net::counter("netstat", "IPReversePathFilter") > 0,
         ..Network::default()

@@ -25,7 +25,7 @@ use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::poll::Poll;
 use lvs_core::sys::process::{memory, sched_mlock};
 use lvs_core::sys::{clock, run_dir};
-use lvs_protocol::ipvs_sysctl::IpvsSysctl;
+use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
 use lvs_protocol::options_file::{DaemonOptions, RunningOptions};
 use lvs_protocol::plan::KnownFindings;
 use lvs_protocol::running_table::Store;
@@ -292,21 +292,23 @@ impl Daemon {
         // Include only the servers that matter here. A full copy would double the memory of the table.
         let table = self.table.as_ref().map(|_| self.monitor.table_with(sysctl_advice::depends_on_servers));
         let settings = table.map(|table| sysctl_advice::evaluate(&table, has_inhibit_on_failure, value));
+        let nodest = IpvsSysctl::ExpireNodestConn;
         // Either value of expire_nodest_conn harms some clients, so the choice is left to the site.
         let (choices, others): (Vec<_>, Vec<_>) =
-            settings.into_iter().flatten().partition(|setting| setting.name == "expire_nodest_conn");
-        if let Some(Setting { name, value: 0, .. }) =
-            choices.first().filter(|_| self.args.reset_after.is_none())
-        {
+            settings.into_iter().flatten().partition(|setting| setting.name == nodest.short_name());
+
+        let layout = Layout { has_by_vip: self.args.by_vip, ..Layout::default() };
+        let is_off = choices.iter().any(|setting| setting.value == 0);
+        if is_off && self.args.reset_after.is_none() && nodest.is_safe_in(layout) {
             if self.monitor.is_quiescent() {
                 log::warn!(
-                    "net.ipv4.vs.{name} is 0, but --quiescent needs 1: a client that reuses the port of a closed connection \
+                    "{nodest} is 0, but --quiescent needs 1: a client that reuses the port of a closed connection \
                      still reaches a failed server; run: {}",
-                    set_permanently(&format!("net.ipv4.vs.{name}"), 1)
+                    set_permanently(nodest.name(), 1)
                 );
             } else if has_inhibit_on_failure {
                 log::info!(
-                    "net.ipv4.vs.{name} is 0, but inhibit_on_failure works better with 1; see 'ipvsctl settings'"
+                    "{nodest} is 0, but inhibit_on_failure works better with 1; see 'ipvsctl settings'"
                 );
             }
         }

@@ -11,7 +11,7 @@ use lvs_core::ipvs::table::Protocol;
 use lvs_core::runtime::firewall::{Action, Translation};
 use lvs_core::shell::word;
 use lvs_protocol::doctor::Service;
-use lvs_protocol::ipvs_sysctl::IpvsSysctl;
+use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
 use lvs_protocol::options_file::Daemon;
 use lvs_protocol::rs_prep::PortState;
 use lvs_protocol::sysctl_command::set_permanently;
@@ -38,6 +38,8 @@ const DEFAULT_TCP_TIMEOUT_SECS: u64 = 900;
 const MIN_TCP_TIMEOUT_SECS: u64 = 15;
 /// A completed connection is evidence for this many seconds.
 const MAX_SUCCESS_AGE: u64 = 10;
+/// The fix for stranded clients if `expire_nodest_conn` must stay off.
+const REPAIR_SERVER: &str = "tcpcheck status  # bring the server back; expire_nodest_conn would make packets loop between the directors";
 
 pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) -> Vec<Service> {
     let mut services = Vec::new();
@@ -233,9 +235,7 @@ impl<'a> VirtualService<'a> {
                 Code::UdpInhibit => {
                     ("it remains in the table at weight 0".to_owned(), self.removal(server, found))
                 }
-                Code::ExpireNodestConn if entry.state != "UDP" => {
-                    (format!("net.ipv4.vs.{code} is 0"), self.connection_reset())
-                }
+                Code::ExpireNodestConn => (format!("net.ipv4.vs.{code} is 0"), self.connection_reset(entry)),
                 _ => (format!("net.ipv4.vs.{code} is 0"), set_permanently(&format!("net.ipv4.vs.{code}"), 1)),
             };
             let mut cause =
@@ -301,12 +301,33 @@ impl<'a> VirtualService<'a> {
         entry.expires + MAX_ABANDONED_AGE >= if entry.state == "UDP" { timeouts.udp } else { timeouts.tcp }
     }
 
-    /// Returns the fix for TCP connections that hang. The sysctl alone would also reset them in a short outage.
-    fn connection_reset(&self) -> String {
+    /// Returns true if `expire_nodest_conn` would make packets loop between this director and its peer.
+    fn may_loop(&self) -> bool {
+        let Evidence { daemons, ipvs, network, .. } = self.evidence;
+        let compared = daemons.checks.get().and_then(|status| status.compared.as_ref());
+        let layout = Layout {
+            has_by_vip: compared
+                .is_some_and(|state| state.check_options.iter().any(|word| word == "--by-vip")),
+            is_real_server: self.table.servers.iter().any(|server| network.has(server.address)),
+            has_sync_daemon: ipvs.table.get().is_some_and(|table| !table.daemons.is_empty()),
+            is_backup_only: network.is_backup_only,
+        };
+        !IpvsSysctl::ExpireNodestConn.is_safe_in(layout)
+    }
+
+    /// Returns the fix for a connection that hangs. The sysctl alone would also reset TCP connections in a short outage.
+    fn connection_reset(&self, entry: &Entry) -> String {
+        if self.may_loop() {
+            return REPAIR_SERVER.to_owned();
+        }
+
+        let expire = set_permanently(IpvsSysctl::ExpireNodestConn.name(), 1);
+        if entry.state == "UDP" {
+            return expire;
+        }
         if self.evidence.config.has_rules {
             return fixes::edit_options(self.evidence, Daemon::Tcpcheck, "add --reset-after 30s");
         }
-        let expire = set_permanently(IpvsSysctl::ExpireNodestConn.name(), 1);
         format!("{expire}  # only with inhibit_on_failure or --quiescent")
     }
 
@@ -315,6 +336,10 @@ impl<'a> VirtualService<'a> {
         if found.has(&Code::ServerDown, server) && !self.evidence.config.is_table {
             return fixes::edit(self.evidence, "remove inhibit_on_failure from this service");
         }
+        if self.may_loop() {
+            return REPAIR_SERVER.to_owned();
+        }
+
         let expire = set_permanently(IpvsSysctl::ExpireNodestConn.name(), 1);
         // A deletion would also remove the server from the running table, so that it never returns.
         if self.evidence.config.has_rules {

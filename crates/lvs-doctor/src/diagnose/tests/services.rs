@@ -439,6 +439,22 @@ fn fix_for_hanging_connections_suits_the_configuration() {
 }
 
 #[test]
+fn no_fix_turns_expire_nodest_conn_on_with_by_vip() {
+    for (protocol, state, expires) in [("tcp", "ESTABLISHED", 890), ("udp", "UDP", 290)] {
+        let mut evidence = balancer(protocol, &[("9.9.9.9:1000", state, expires)]);
+        evidence.ipvs.connections.edit()[0].server = "10.1.0.3:80".parse().unwrap();
+        evidence.config.has_rules = true;
+        let checksums = json!({"table": "0", "drains": "0", "check_options": "0"});
+        evidence.daemons.checks =
+            check_status(json!({"drains": [], "check_options": ["--by-vip"], "checksums": checksums}));
+
+        let problems = diagnose(&evidence, HOUR).problems;
+        let problem = problems.iter().find(|problem| problem.code.to_string() == "expire_nodest_conn");
+        assert!(problem.unwrap().fix.contains("bring the server back"), "{problems:?}");
+    }
+}
+
+#[test]
 fn vip_must_not_widen_the_network() {
     for (vip, expected) in [("10.0.0.1/8", &["vip-mask"][..]), ("10.0.0.1/24", &[]), ("10.0.0.1/32", &[])] {
         let mut evidence = master("", &["0.0.0.0:80"]);
