@@ -151,6 +151,17 @@ fn the_next_roll_restores_the_sysctls_of_a_killed_one() {
 }
 
 #[test]
+fn a_refused_evacuation_keeps_the_sysctls_of_a_killed_roll() {
+    let (director, _daemons) = master();
+    roll_until(&director, "updating").kill();
+
+    assert_refused(&director, "tcpcheck drain 10.0.0.2 --evacuate --wait 1m", 1, "nothing is");
+    // A resume would restore the sysctls of a killed evacuation.
+    director.host.ok("tcpcheck resume 10.0.0.2");
+    assert_eq!(sysctls(&director.host), "1\n1\n");
+}
+
+#[test]
 fn a_roll_stops_after_a_failover_and_keeps_a_drain_by_someone_else() {
     let (director, _daemons) = master();
     let (host, roll) = (&director.host, roll_until(&director, "updating 10.0.0.1"));

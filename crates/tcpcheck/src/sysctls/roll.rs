@@ -57,12 +57,16 @@ impl Sysctls {
         Ok(Self { enabled, state_file, _lock: lock })
     }
 
-    /// Like [`Self::lock`], and lets the daemon restore the sysctls if this process is killed.
-    pub(crate) fn lock_for_evacuation() -> Result<Self> {
-        let sysctls = Self::lock()?;
+    /// Runs the first step of an evacuation. If that succeeds, the daemon restores the sysctls after a kill.
+    pub(crate) fn begin_evacuation<T>(&self, begin: impl FnOnce() -> Result<T>) -> Result<T> {
         let marker = run_file(1, EVACUATION_FILE_ENDING)?;
+        if marker.exists() {
+            return begin();
+        }
+
+        // The daemon looks for the marker during that step.
         file::replace_run_file(&marker, &[]).with_context(|| marker.display().to_string())?;
-        Ok(sysctls)
+        begin().inspect_err(|_| _ = file::remove(&marker))
     }
 
     /// Returns true if a sysctl is on only until [`Self::restore`].

@@ -42,7 +42,13 @@ pub(crate) fn run(args: &ServersArgs, timeout: Duration) -> Result<()> {
     );
     let evacuation = Evacuation::read(args)?;
 
-    let mut sysctls = Sysctls::lock_for_evacuation()?;
+    // After a refusal, the sysctls of a killed roll must stay, because its update may still run.
+    let mut sysctls = Sysctls::lock()?;
+    evacuation.check().context("nothing is changed")?;
+    let request = Request::BeginEvacuation(args.servers.clone());
+    print_response(&sysctls.begin_evacuation(|| Ok(evacuation.daemon.send(&request)?))?);
+    warn_on_backup(args);
+
     let result = evacuation.run(&mut sysctls, timeout);
     restore_sysctls(&sysctls, &evacuation.daemon);
     let last = result?;
@@ -94,33 +100,31 @@ impl<'a> Evacuation<'a> {
         Ok(Self { args, daemon: args.daemon.client()?, table, entries, leaving, drops_at_once, may_loop })
     }
 
-    /// Evacuates the servers, and returns their counters at the end of the wait.
-    fn run(&self, sysctls: &mut Sysctls, timeout: Duration) -> Result<Sample> {
-        let persistent = persistent_entries(&self.table);
-        let has_sticky_clients = !persistent.is_disjoint(&self.entries);
-        if has_sticky_clients && IpvsSysctl::ExpireQuiescentTemplate.is_off() {
-            let others = read_entries(&(&persistent - &self.entries))?;
-            check_other_servers(&others).context("nothing is changed")?;
+    fn has_sticky_clients(&self) -> bool {
+        !persistent_entries(&self.table).is_disjoint(&self.entries)
+    }
+
+    /// Fails if the evacuation would harm a service, or the clients of another server.
+    fn check(&self) -> Result<()> {
+        if self.has_sticky_clients() && IpvsSysctl::ExpireQuiescentTemplate.is_off() {
+            check_other_servers(&read_entries(&(&persistent_entries(&self.table) - &self.entries))?)?;
         }
         if self.may_loop {
-            check_no_flows(&self.entries).context("nothing is changed")?;
+            check_no_flows(&self.entries)?;
         }
-        check_schedulers(&self.table, &self.entries).context("nothing is changed")?;
-        check_quorum(&self.daemon.status()?, &self.args.servers).context("nothing is changed")?;
+        check_schedulers(&self.table, &self.entries)?;
+        Ok(check_quorum(&self.daemon.status()?, &self.args.servers)?)
+    }
 
-        print_response(&self.daemon.send(&Request::BeginEvacuation(self.args.servers.clone()))?);
-        warn_on_backup(self.args);
-        let last = self.move_clients(sysctls, timeout, has_sticky_clients)?;
+    /// Evacuates the drained servers, and returns their counters at the end of the wait.
+    fn run(&self, sysctls: &mut Sysctls, timeout: Duration) -> Result<Sample> {
+        let last = self.move_clients(sysctls, timeout)?;
         self.remove()?;
         Ok(last)
     }
 
-    fn move_clients(
-        &self,
-        sysctls: &mut Sysctls,
-        timeout: Duration,
-        has_sticky_clients: bool,
-    ) -> Result<Sample> {
+    fn move_clients(&self, sysctls: &mut Sysctls, timeout: Duration) -> Result<Sample> {
+        let has_sticky_clients = self.has_sticky_clients();
         let servers = &self.args.servers;
         let mut traffic = Traffic::new(clock::now(), timeout, !IpvsSysctl::RunEstimation.is_off());
         let mut wait = DrainWait::start(servers, timeout)?;
