@@ -1,15 +1,45 @@
 #!/bin/bash
 # Updates one real server at a time. Run it on the master director:
-#   rolling-deploy.sh ./update 192.168.15.109 192.168.15.110
+#   rolling-deploy.sh [--evacuate] ./update 192.168.15.109 192.168.15.110
 # This runs `./update SERVER` while that server has no clients. It stops at the
 # first failure, and leaves a server that does not come back drained.
+#
+# --evacuate keeps a proxy's sticky sessions on one server. It removes each
+# server from the table for its update, so omit it with the schedulers sh and
+# mh: the directors would hash differently afterwards.
 set -euo pipefail
-: "${2:?usage: rolling-deploy.sh UPDATE_COMMAND SERVER...}"
+evacuate=false
+if [ "${1:-}" = --evacuate ]; then
+  evacuate=true
+  shift
+fi
+: "${2:?usage: rolling-deploy.sh [--evacuate] UPDATE_COMMAND SERVER...}"
 update=$1
 shift
 
+# Without these settings, a drained server still gets persistent clients, and
+# clients that reuse the port of a closed connection. A setting that is already
+# on may belong to tcpcheck's --reset-after, which turns it off again.
+to_restore=
+trap '[ -z "$to_restore" ] || sysctl -q --load=- <<<"$to_restore"' EXIT
+turn_settings_on() {
+  local name
+  for name in net.ipv4.vs.expire_quiescent_template net.ipv4.vs.expire_nodest_conn; do
+    if [ "$(sysctl -n "$name")" = 0 ]; then
+      to_restore+="$name=0"$'\n'
+      sysctl -qw "$name=1"
+    fi
+  done
+}
+
 for server in "$@"; do
-  tcpcheck drain "$server" --evacuate --wait 10m
+  if "$evacuate"; then
+    tcpcheck drain "$server" --evacuate --wait 10m
+  else
+    turn_settings_on
+    tcpcheck drain "$server" --require-quorum --wait 10m --skip-inactive
+    turn_settings_on
+  fi
   "$update" "$server"
   tcpcheck resume "$server" --wait "${START_TIMEOUT:-2m}"
 done

@@ -49,7 +49,7 @@ pub(crate) fn assert_lossless(client: &Daemon) {
     assert!(traffic.ok() > 0 && traffic.failed() == 0, "{:?}", traffic.reasons());
 }
 
-fn rolling_deployment(options: &str) {
+fn rolling_deployment(options: &str, script_options: &str) {
     let cluster = ExampleCluster::new(Side::Ours);
     let mut servers = [102, 103].map(|last| real_server(&cluster, last));
     let (host, _daemons) = director(&cluster, 100, 443, options);
@@ -62,7 +62,8 @@ fn rolling_deployment(options: &str) {
     expect_servers(&client, &["r102", "r103"]);
     host.ok("mkfifo /run/stopped");
     host.script("/etc/update", "echo \"updating $1\"; cat /run/stopped");
-    let line = script("rolling-deploy.sh /etc/update 192.168.15.102 192.168.15.103");
+    let line =
+        script(&format!("rolling-deploy.sh {script_options} /etc/update 192.168.15.102 192.168.15.103"));
     let stop = |deploy: &Daemon, server: &mut RealServer| {
         deploy.wait_for_line(&format!("updating 192.168.15.{}", &server.host.name()[1..]), 30 * SECONDS);
         server.kill_service();
@@ -90,12 +91,32 @@ fn rolling_deployment(options: &str) {
 
 #[test]
 fn rolling_deployment_loses_no_request_with_rr() {
-    rolling_deployment("-s rr");
+    rolling_deployment("-s rr", "");
 }
 
 #[test]
 fn rolling_deployment_loses_no_request_with_sh_and_persistence() {
-    rolling_deployment("-s sh -p 3600");
+    rolling_deployment("-s sh -p 3600", "");
+}
+
+#[test]
+fn rolling_deployment_loses_no_request_with_evacuations() {
+    rolling_deployment("-s rr -p 3600", "--evacuate");
+}
+
+#[test]
+fn rolling_deployment_keeps_the_hash_order() {
+    let cluster = ExampleCluster::new(Side::Ours);
+    let _servers = [102, 103].map(|last| real_server(&cluster, last));
+    let (host, _daemons) = director(&cluster, 100, 443, "-s sh -p 3600");
+    host.ok("vrrpd is-master --wait 20s");
+    let before = host.read("/proc/net/ip_vs");
+
+    host.ok(&script("rolling-deploy.sh true 192.168.15.103 192.168.15.102"));
+
+    let servers =
+        |table: &str| Vec::from_iter(table.lines().filter(|line| line.contains("Route")).map(str::to_owned));
+    assert_eq!(servers(&host.read("/proc/net/ip_vs")), servers(&before));
 }
 
 #[test]
