@@ -1,4 +1,4 @@
-//! The update command of tcpcheck(8) for servers that have an IPv4 and an IPv6 address.
+//! Servers that have an IPv4 and an IPv6 address: the update command of tcpcheck(8), and the warning of a drain.
 
 use std::net::TcpStream;
 
@@ -69,4 +69,29 @@ fn clients_of_both_families_are_served_during_each_update() {
     }
     expect_exit(&roll, 0, &[]);
     assert_eq!(director.ok("ipvsadm -Sn").matches("-w 1").count(), 4);
+}
+
+#[test]
+fn drain_names_the_other_address_of_the_machine() {
+    let lab = Lab::new();
+    let _servers = [1, 2].map(|n| real_server(&lab, n));
+    let director = boot(&lab, 101);
+    director.write("/etc/rules", RULES);
+    let watch = director.spawn("tcpcheck watch --rules /etc/rules --interval 1s");
+    watch.wait_for_line("watching", 10 * SECONDS);
+    director.ok("tcpcheck resume 10.0.0.1 10.0.0.2 2001:db8::1 2001:db8::2 --wait 20s");
+    let warnings = |arguments: &str| {
+        let output = director.run(&format!("tcpcheck drain {arguments}"));
+        assert_eq!(output.status, 0, "{output}");
+        output.stderr
+    };
+
+    for arguments in ["10.0.0.1", "10.0.0.1 --evacuate --wait 10s"] {
+        let text = warnings(arguments);
+        assert!(text.contains("2001:db8::1 has the same MAC address as 10.0.0.1"), "{text}");
+        assert_eq!(text.matches("same MAC").count(), 1, "{text}");
+    }
+    for arguments in ["2001:db8::1", "10.0.0.2 2001:db8::2"] {
+        assert!(!warnings(arguments).contains("same MAC"), "{arguments}");
+    }
 }

@@ -16,6 +16,7 @@ use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::tcpcheck::{Client, ClientError, DrainMode, Drained, Request, RequestError, SilentVip};
 
 use super::client::{SocketArgs, print_response, real_servers, warn};
+use super::other_addresses::warn_of_other_addresses;
 use super::{drain_wait, evacuate};
 use crate::scale_out::by_vip::LocalVips;
 use crate::sysctls::roll::{Sysctls, restore_killed_evacuation};
@@ -222,6 +223,7 @@ pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
     let mode = if args.now { DrainMode::Now } else { DrainMode::Graceful };
     change(&args.change, |servers| Request::Drain { servers, mode, require_quorum: args.require_quorum })?;
     warn_on_backup(&args.change);
+    warn_of_other_addresses(&args.change);
     // Without a wait, the drain succeeds even if this user cannot read the table.
     let at_start = count_connections(&args.change).unwrap_or_default();
     let Some(timeout) = args.wait else {

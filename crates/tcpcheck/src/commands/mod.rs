@@ -11,6 +11,7 @@ pub(crate) mod explain;
 pub(crate) mod genhash;
 pub(crate) mod hints;
 pub(crate) mod once;
+mod other_addresses;
 pub(crate) mod plan;
 pub(crate) mod roll;
 pub(crate) mod status_plain;

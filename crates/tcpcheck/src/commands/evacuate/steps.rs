@@ -24,6 +24,7 @@ use crate::commands::drain::{
 use crate::commands::drain_wait::{
     DrainWait, TableEntries, check_still_drained, read_entries, stays_drained,
 };
+use crate::commands::other_addresses::warn_of_other_addresses;
 use crate::drain::evacuation::must_leave;
 use crate::sysctls::lease;
 use crate::sysctls::roll::Sysctls;
@@ -48,6 +49,7 @@ pub(crate) fn run(args: &ServersArgs, timeout: Duration) -> Result<()> {
     let request = Request::BeginEvacuation(args.servers.clone());
     print_response(&sysctls.begin_evacuation(|| Ok(evacuation.daemon.send(&request)?))?);
     warn_on_backup(args);
+    warn_of_other_addresses(args);
 
     let result = evacuation.run(&mut sysctls, timeout);
     restore_sysctls(&sysctls, &evacuation.daemon);
