@@ -175,6 +175,18 @@ fn last_working_server_is_never_evacuated() {
 }
 
 #[test]
+fn loss_of_the_vip_fails_it() {
+    let site = Site::new(ROUND_ROBIN);
+    let _open = site.idle_connections();
+    let evacuation = start_waiting(&site);
+
+    site.director.ok("vrrpd release");
+
+    expect_exit(&evacuation, 1, &["has lost the VIP 10.0.1.100", "stays drained"]);
+    assert_eq!(sysctls(&site.director), "0\n0\n");
+}
+
+#[test]
 fn udp_flow_moves_after_the_wait() {
     let site = Site::new(ROUND_ROBIN);
     site.director

@@ -1,5 +1,8 @@
 //! Decides whether an evacuation would harm a service, or the clients of another server.
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::ServerState;
 use lvs_core::ipvs::table::{ServiceKey, Table};
@@ -7,6 +10,7 @@ use lvs_protocol::tcpcheck::{Drained, Status};
 
 use crate::commands::drain_wait::TableEntries;
 use crate::drain::evacuation::is_udp;
+use crate::scale_out::by_vip::LocalVips;
 
 /// Why the servers must not be evacuated now.
 #[derive(Debug, thiserror::Error)]
@@ -23,6 +27,45 @@ pub(super) enum Refusal {
     NoFallback(Endpoint, ServiceKey),
     #[error("the other director would send the flows of {1} back to {0}; drain without --evacuate")]
     ReturningFlows(Endpoint, ServiceKey),
+    #[error(
+        "this host has lost the VIP {0}, so it no longer sees the clients; evacuate on the new master first"
+    )]
+    VipLost(IpAddr),
+}
+
+/// The VIPs that this host has directed during an evacuation. Without one, its busy connections would look idle.
+pub(super) struct DirectedVips {
+    vips: BTreeSet<IpAddr>,
+    real_servers: BTreeSet<IpAddr>,
+}
+
+impl DirectedVips {
+    /// Starts without a VIP, so that an evacuation on a backup succeeds.
+    pub(super) fn new(status: &Status) -> Self {
+        let servers = status.services.iter().flat_map(|service| &service.servers);
+        let endpoints = servers.filter_map(|server| server.address.parse::<Endpoint>().ok());
+        Self { vips: BTreeSet::new(), real_servers: endpoints.map(|endpoint| endpoint.addr).collect() }
+    }
+
+    /// Records those of `vips` that this host directs now, and fails if it has lost an earlier one.
+    pub(super) fn check(&mut self, vips: &BTreeSet<IpAddr>, host: &LocalVips) -> Result<(), Refusal> {
+        self.vips.extend(vips.iter().filter(|vip| host.directs(**vip, &self.real_servers)));
+        match self.vips.iter().find(|vip| !host.directs(**vip, &self.real_servers)) {
+            Some(vip) => Err(Refusal::VipLost(*vip)),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Returns the VIPs of the entries' services. A firewall mark has none.
+pub(super) fn vips_of(entries: &TableEntries) -> BTreeSet<IpAddr> {
+    let mut vips = BTreeSet::new();
+    for (key, _) in entries {
+        if let ServiceKey::Addr { vip, .. } = key {
+            vips.insert(vip.addr);
+        }
+    }
+    vips
 }
 
 /// Fails if one of the entries has UDP flows, which only `expire_nodest_conn` can move.
@@ -73,5 +116,24 @@ pub(super) fn check_other_servers(others: &[(ServiceKey, ServerState)]) -> Resul
     match others.iter().find(|(_, other)| other.server.weight == 0 && other.persistent > 0) {
         Some((key, other)) => Err(Refusal::MovesOthers(other.endpoint, *key)),
         None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_loss_of_a_vip_fails() {
+        let (own, vip) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 100]));
+        // This host is a real server too, so it always has the VIP on `lo`.
+        let backup = LocalVips::new([own, vip].into(), [own].into());
+        let master = LocalVips::new([own, vip].into(), [own, vip].into());
+        let mut directed = DirectedVips { vips: BTreeSet::new(), real_servers: [own].into() };
+
+        let results =
+            [&backup, &master, &master, &backup].map(|host| directed.check(&[vip].into(), host).is_ok());
+
+        assert_eq!(results, [true, true, true, false]);
     }
 }

@@ -11,11 +11,12 @@ use lvs_core::sys::poll::Poll;
 use lvs_core::sys::{clock, file};
 use lvs_core::text::pluralize;
 use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
-use lvs_protocol::tcpcheck::{Client, Request};
+use lvs_protocol::tcpcheck::{Client, Request, Status};
 
 use super::end_conditions::{Fate, Sample, Traffic, drops_connections_at_once};
 use super::preconditions::{
-    check_no_flows, check_other_servers, check_quorum, check_schedulers, persistent_entries,
+    DirectedVips, check_no_flows, check_other_servers, check_quorum, check_schedulers, persistent_entries,
+    vips_of,
 };
 use crate::commands::client::print_response;
 use crate::commands::drain::{
@@ -26,6 +27,7 @@ use crate::commands::drain_wait::{
 };
 use crate::commands::other_addresses::warn_of_other_addresses;
 use crate::drain::evacuation::must_leave;
+use crate::scale_out::by_vip::LocalVips;
 use crate::sysctls::lease;
 use crate::sysctls::roll::Sysctls;
 
@@ -71,6 +73,8 @@ pub(crate) fn run(args: &ServersArgs, timeout: Duration) -> Result<()> {
 struct Evacuation<'a> {
     args: &'a ServersArgs,
     daemon: Client,
+    /// The daemon's status at the start.
+    status: Status,
     /// The kernel's table at the start.
     table: Table,
     /// The servers' entries, including those that the kernel lacks.
@@ -99,7 +103,9 @@ impl<'a> Evacuation<'a> {
         let drops_at_once = drops_connections_at_once(&release);
         let layout = Layout::read(entries.iter().map(|(_, server)| server.addr))?;
         let may_loop = !IpvsSysctl::ExpireNodestConn.is_safe_in(layout);
-        Ok(Self { args, daemon: args.daemon.client()?, table, entries, leaving, drops_at_once, may_loop })
+        let daemon = args.daemon.client()?;
+        let status = daemon.status()?;
+        Ok(Self { args, daemon, status, table, entries, leaving, drops_at_once, may_loop })
     }
 
     fn has_sticky_clients(&self) -> bool {
@@ -115,7 +121,7 @@ impl<'a> Evacuation<'a> {
             check_no_flows(&self.entries)?;
         }
         check_schedulers(&self.table, &self.entries)?;
-        Ok(check_quorum(&self.daemon.status()?, &self.args.servers)?)
+        Ok(check_quorum(&self.status, &self.args.servers)?)
     }
 
     /// Evacuates the drained servers, and returns their counters at the end of the wait.
@@ -129,6 +135,7 @@ impl<'a> Evacuation<'a> {
         let has_sticky_clients = self.has_sticky_clients();
         let servers = &self.args.servers;
         let mut traffic = Traffic::new(clock::now(), timeout, !IpvsSysctl::RunEstimation.is_off());
+        let (vips, mut directed) = (vips_of(&self.entries), DirectedVips::new(&self.status));
         let mut wait = DrainWait::start(servers, timeout)?;
         loop {
             // A run of `sysctl --system` may turn them off meanwhile.
@@ -148,6 +155,10 @@ impl<'a> Evacuation<'a> {
             }
 
             let sample = self.sample(sysctls)?;
+            if let Err(refusal) = directed.check(&vips, &LocalVips::read()?) {
+                bail!("{refusal}; {}", stays_drained(servers));
+            }
+
             match traffic.observe(&sample, clock::now()) {
                 Some(obstacle) => wait.pause(sample.left, &obstacle.to_string())?,
                 None => return Ok(sample),
