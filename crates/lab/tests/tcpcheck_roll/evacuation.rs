@@ -186,6 +186,61 @@ fn loss_of_the_vip_fails_it() {
     assert_eq!(sysctls(&site.director), "0\n0\n");
 }
 
+/// Adds a service for the firewall mark of all packets to the VIP.
+fn add_mark(site: &Site, options: &str) {
+    site.director.ok("ipvsctl -D -t 10.0.1.100:80");
+    site.director.ok("tc qdisc add dev ens192 clsact");
+    site.director
+        .ok("tc filter add dev ens192 ingress protocol ip flower dst_ip 10.0.1.100 action skbedit mark 7");
+    site.director.load_rules(&format!("-A -f 7 {options}\n-a -f 7 -r 10.0.0.1:80\n-a -f 7 -r 10.0.0.2:80\n"));
+}
+
+#[test]
+fn busy_udp_flow_of_a_mark_moves_after_the_wait() {
+    for options in ["-s rr", "-s rr -p 3600"] {
+        let site = Site::new(ROUND_ROBIN);
+        add_mark(&site, options);
+        let [first, second] =
+            site.servers.each_ref().map(|(host, _)| host.on_net(|| UdpSocket::bind("0.0.0.0:7").unwrap()));
+        let client = site.client.on_net(|| UdpSocket::bind("0.0.0.0:0").unwrap());
+        let reaches = |server: &UdpSocket| {
+            client.send_to(b"x", "10.0.1.100:7").unwrap();
+            server.set_read_timeout(Some(SECONDS / 2)).unwrap();
+            server.recv(&mut [0]).is_ok()
+        };
+        let _idle = on_first_server(&site, || {
+            wait(20 * SECONDS, "the flow", || reaches(&first));
+            site.idle_connections()
+        });
+
+        let evacuation = start_waiting(&site);
+        wait(200 * SECONDS, "the move of the flow", || reaches(&second));
+
+        expect_exit(&evacuation, 0, &["2 idle connections remained", "1 UDP flow ended"]);
+        site.director.ok("ipvsctl save /etc/rules");
+        let _daemon = restart_daemon(&site, "");
+        assert!(!has_first_server(&site), "{options}");
+        site.director.ok("tcpcheck resume 10.0.0.1 --wait 20s");
+        site.director.ok("tcpcheck drain 10.0.0.1");
+        assert!(has_first_server(&site), "{options}");
+    }
+}
+
+#[test]
+fn mark_without_udp_flows_keeps_the_server_and_needs_its_vip() {
+    let site = Site::new(ROUND_ROBIN);
+    add_mark(&site, "-s sh");
+    let _open = on_first_server(&site, || site.idle_connections());
+    let evacuation = start_waiting(&site);
+
+    site.director.ok("vrrpd release");
+    expect_exit(&evacuation, 1, &["has lost the VIP 10.0.1.100"]);
+
+    let on_backup = start_waiting(&site);
+    assert_eq!(on_backup.wait_for_exit(150 * SECONDS), 0, "{}", on_backup.log());
+    assert!(has_first_server(&site));
+}
+
 #[test]
 fn udp_flow_moves_after_the_wait() {
     let site = Site::new(ROUND_ROBIN);

@@ -49,6 +49,8 @@ pub enum Request {
     BeginEvacuation(Vec<Drained>),
     /// Removes drained servers from the services in which weight 0 does not move their clients.
     FinishEvacuation(Vec<Drained>),
+    /// Removes drained servers from their firewall marks, in which they have UDP flows.
+    LeaveMarks(Vec<Drained>),
     /// Ends the drains of these servers.
     Resume(Vec<Drained>),
     /// Names a check of the server that has passed no attempt begun within this time. The response is empty if all have.
@@ -136,6 +138,7 @@ impl Request {
             }
             ("begin-evacuation", list) => Self::BeginEvacuation(servers(list)?),
             ("finish-evacuation", list) => Self::FinishEvacuation(servers(list)?),
+            ("leave-marks", list) => Self::LeaveMarks(servers(list)?),
             ("resume", list) => Self::Resume(servers(list)?),
             ("checked", arguments) => {
                 let (server, age) = arguments.split_once(' ').ok_or_else(unknown)?;
@@ -179,6 +182,7 @@ impl fmt::Display for Request {
             }
             Self::BeginEvacuation(servers) => write!(f, "begin-evacuation {}", list(servers)),
             Self::FinishEvacuation(servers) => write!(f, "finish-evacuation {}", list(servers)),
+            Self::LeaveMarks(servers) => write!(f, "leave-marks {}", list(servers)),
             Self::Resume(servers) => write!(f, "resume {}", list(servers)),
             Self::Checked(server, age) => write!(f, "checked {server} {}", age.as_millis()),
             Self::Serving(server) => write!(f, "serving {server}"),

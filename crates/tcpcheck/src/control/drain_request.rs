@@ -73,11 +73,15 @@ impl DrainRequest {
         Ok(Self { drains, ..Self::new(monitor, servers, Some(DrainMode::Graceful), true)? })
     }
 
-    /// Validates the last step of an evacuation. The servers must still be drained.
-    pub(crate) fn finish_evacuation(monitor: &Monitor, servers: Vec<Drained>) -> Result<Self, RequestError> {
+    /// Validates one of the last steps of an evacuation. The servers must still be drained.
+    pub(crate) fn finish_evacuation(
+        monitor: &Monitor,
+        servers: Vec<Drained>,
+        step: fn(&mut DrainList, Drained) -> bool,
+    ) -> Result<Self, RequestError> {
         let mut drains = monitor.drains().clone();
         for &server in &servers {
-            if !drains.finish_evacuation(server) {
+            if !step(&mut drains, server) {
                 return Err(RequestError::Resumed(server));
             }
         }

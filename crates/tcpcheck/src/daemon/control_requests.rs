@@ -77,6 +77,7 @@ impl Daemon {
             }
             Request::BeginEvacuation(servers) => self.begin_evacuation(line, servers)?,
             Request::FinishEvacuation(servers) => self.finish_evacuation(line, servers)?,
+            Request::LeaveMarks(servers) => self.leave_marks(line, servers)?,
             Request::Resume(servers) => {
                 self.change_drains(line, &DrainRequest::new(monitor, servers, None, false)?)?
             }

@@ -9,6 +9,7 @@ use lvs_protocol::tcpcheck::{Drained, RequestError};
 
 use super::Daemon;
 use crate::control::drain_request::DrainRequest;
+use crate::drain::drain_list::DrainList;
 use crate::sysctls::roll::{has_evacuation, restore_killed_evacuation};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -23,7 +24,15 @@ impl Daemon {
 
     /// Responds to `Request::FinishEvacuation`.
     pub(super) fn finish_evacuation(&mut self, line: &str, servers: Vec<Drained>) -> Result<String> {
-        self.change_drains(line, &DrainRequest::finish_evacuation(&self.monitor, servers)?)?;
+        let request = DrainRequest::finish_evacuation(&self.monitor, servers, DrainList::finish_evacuation)?;
+        self.change_drains(line, &request)?;
+        Ok(String::new())
+    }
+
+    /// Responds to `Request::LeaveMarks`.
+    pub(super) fn leave_marks(&mut self, line: &str, servers: Vec<Drained>) -> Result<String> {
+        let request = DrainRequest::finish_evacuation(&self.monitor, servers, DrainList::leave_marks)?;
+        self.change_drains(line, &request)?;
         Ok(String::new())
     }
 

@@ -9,7 +9,7 @@ use lvs_core::conf::model::VirtualServer;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_protocol::tcpcheck::{DrainMode, Drained, InvalidServer};
 
-use super::evacuation::must_leave;
+use super::evacuation::{is_mark, must_leave};
 use crate::config::build_checks::servers;
 
 pub(crate) const MAX_FILE_BYTES: usize = 4 << 20;
@@ -24,6 +24,8 @@ pub struct DrainList {
     of_rolls: BTreeSet<Drained>,
     /// The drained servers whose evacuation has finished. They stay evacuated until their drain ends.
     evacuated: BTreeSet<Drained>,
+    /// The drained servers that an evacuation has removed from their firewall marks, to move UDP flows.
+    out_of_marks: BTreeSet<Drained>,
 }
 
 impl DrainList {
@@ -89,7 +91,9 @@ impl DrainList {
         let mode = self.mode(endpoint)?;
         let has_left = self.is_evacuated(endpoint)
             && keys.iter().any(|key| must_leave(key, &vs.scheduler, vs.persistence.is_some()));
-        Some(if has_left { DrainMode::Now } else { mode })
+        let has_left_mark =
+            self.out_of_marks.iter().any(|one| one.selects(endpoint)) && keys.iter().any(is_mark);
+        Some(if has_left || has_left_mark { DrainMode::Now } else { mode })
     }
 
     /// Returns true if the evacuation of a real server has finished.
@@ -115,7 +119,11 @@ impl DrainList {
     /// Returns a copy with this entry added. The entry replaces those that it covers.
     #[must_use]
     pub fn with(&self, one: Drained, mode: DrainMode) -> Self {
-        let mut all = Self { evacuated: self.evacuated.clone(), ..self.without(one) };
+        let mut all = Self {
+            evacuated: self.evacuated.clone(),
+            out_of_marks: self.out_of_marks.clone(),
+            ..self.without(one)
+        };
         all.insert(one, mode);
         all
     }
@@ -139,11 +147,28 @@ impl DrainList {
         &self.evacuated
     }
 
+    /// Removes a server from its firewall marks. Returns false, and changes nothing, if it is not drained.
+    pub fn leave_marks(&mut self, one: Drained) -> bool {
+        let is_drained = self.modes.contains_key(&one) || self.still_drains(one);
+        if is_drained {
+            self.out_of_marks.insert(one);
+        }
+        is_drained
+    }
+
+    /// Returns the servers that have [left their marks](Self::leave_marks).
+    pub fn out_of_marks(&self) -> &BTreeSet<Drained> {
+        &self.out_of_marks
+    }
+
     /// Takes over the evacuations of `old` whose servers this list drains too.
     #[must_use]
     pub fn with_evacuations_of(mut self, old: &Self) -> Self {
         for one in &old.evacuated {
             self.finish_evacuation(*one);
+        }
+        for one in &old.out_of_marks {
+            self.leave_marks(*one);
         }
         self
     }
@@ -198,6 +223,7 @@ impl DrainList {
         rest.modes.retain(|d, _| !covered(d));
         rest.of_rolls.retain(|d| !covered(d));
         rest.evacuated.retain(|d| !covered(d));
+        rest.out_of_marks.retain(|d| !covered(d));
         rest
     }
 }

@@ -15,3 +15,8 @@ pub(crate) fn must_leave(key: &ServiceKey, scheduler: &str, is_persistent: bool)
 pub(crate) fn is_udp(key: &ServiceKey) -> bool {
     matches!(key, ServiceKey::Addr { protocol: Protocol::Udp, .. })
 }
+
+/// Returns true if the service is a firewall mark, which can have both connections and UDP flows.
+pub(crate) fn is_mark(key: &ServiceKey) -> bool {
+    matches!(key, ServiceKey::Mark { .. })
+}

@@ -27,6 +27,9 @@ struct Saved {
     /// The drained servers whose evacuation has finished.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     evacuated: Vec<String>,
+    /// The drained servers that an evacuation has removed from their firewall marks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    out_of_marks: Vec<String>,
     /// The path of the configuration that defined the owned services.
     #[serde(default)]
     config: String,
@@ -99,6 +102,9 @@ pub(crate) fn load(path: &Path) -> anyhow::Result<DaemonState> {
     for server in saved.evacuated.iter().filter_map(|server| server.parse().ok()) {
         drains.finish_evacuation(server);
     }
+    for server in saved.out_of_marks.iter().filter_map(|server| server.parse().ok()) {
+        drains.leave_marks(server);
+    }
     match wrong.first() {
         Some((_, why)) => Err(forgotten(path, &format!("is not understood: {why}"))),
         None => {
@@ -146,6 +152,7 @@ pub(crate) fn save(path: &Path, state: DaemonState, host_changes: HostChanges) -
         drained: drains.to_string(),
         drained_by_roll: drains.of_rolls().iter().map(ToString::to_string).collect(),
         evacuated: drains.evacuated().iter().map(ToString::to_string).collect(),
+        out_of_marks: drains.out_of_marks().iter().map(ToString::to_string).collect(),
         config: state.config,
         checks: state.checks,
         quiesces: was_quiescent,

@@ -7,7 +7,7 @@ use lvs_core::ipvs::ServerState;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::time::Time;
 
-use crate::drain::evacuation::is_udp;
+use crate::drain::evacuation::{is_mark, is_udp};
 
 /// After this time without a packet, the open connections are idle, or the director has missed their end.
 const IDLE_TIME: Duration = Duration::from_secs(120);
@@ -38,8 +38,12 @@ pub(super) struct Sample {
     pub flows: u64,
     /// The inactive connections that could lead a client to the servers after the evacuation.
     reusable: u64,
-    /// The packets from clients, except those of UDP services.
+    /// The packets from clients in services with an address, except those for UDP.
     packets: u64,
+    /// The packets from clients in firewall marks, including those of UDP flows.
+    mark_packets: u64,
+    /// True if the connection table shows that the latest `mark_packets` were all UDP.
+    pub are_marks_quiet: bool,
 }
 
 /// What happens to the inactive connections of a table entry at the end of an evacuation.
@@ -54,18 +58,33 @@ pub(super) enum Fate {
 }
 
 impl Sample {
-    /// Adds the counters of one table entry.
-    pub(super) fn add(&mut self, key: &ServiceKey, server: &ServerState, fate: Fate) {
+    /// Adds the counters of one table entry, whose inactive connections include this many UDP flows.
+    pub(super) fn add(&mut self, key: &ServiceKey, server: &ServerState, flows: u64, fate: Fate) {
         self.left += RemainingConnections::from(server);
-        if is_udp(key) {
-            self.flows += u64::from(server.inactive);
-            return;
+        self.flows += flows;
+        if let Fate::Kept = fate {
+            self.reusable += u64::from(server.inactive) - flows;
         }
 
-        self.packets += server.stats.packets_in;
-        // Those of a firewall mark may be UDP flows, which are never rescheduled.
-        if let (Fate::Kept, _) | (Fate::Rescheduled, ServiceKey::Mark { .. }) = (fate, key) {
-            self.reusable += u64::from(server.inactive);
+        if is_mark(key) {
+            self.mark_packets += server.stats.packets_in;
+        } else if !is_udp(key) {
+            self.packets += server.stats.packets_in;
+        }
+    }
+}
+
+/// A packet counter, and when it last changed.
+#[derive(Clone, Copy)]
+struct Counter {
+    packets: u64,
+    changed: Time,
+}
+
+impl Counter {
+    fn update(&mut self, packets: u64, now: Time) {
+        if packets != self.packets {
+            *self = Self { packets, changed: now };
         }
     }
 }
@@ -74,24 +93,29 @@ impl Sample {
 pub(super) struct Traffic {
     flows_end: Time,
     is_counted: bool,
-    packets: u64,
-    last_packet: Time,
+    services: Counter,
+    marks: Counter,
+    /// Since when the connection table has shown only UDP packets in the marks.
+    marks_quiet_since: Time,
 }
 
 impl Traffic {
     /// Starts the observation. Unless the kernel counts packets, no open connection is taken for idle.
     pub(super) fn new(now: Time, timeout: Duration, is_counted: bool) -> Self {
-        Self { flows_end: now + UDP_GRACE.min(timeout), is_counted, packets: 0, last_packet: now }
+        let (flows_end, counter) = (now + UDP_GRACE.min(timeout), Counter { packets: 0, changed: now });
+        Self { flows_end, is_counted, services: counter, marks: counter, marks_quiet_since: now }
     }
 
     /// Records a sample, and returns `None` if the wait is over.
     pub(super) fn observe(&mut self, sample: &Sample, now: Time) -> Option<Obstacle> {
-        if sample.packets != self.packets {
-            self.packets = sample.packets;
-            self.last_packet = now;
+        self.services.update(sample.packets, now);
+        self.marks.update(sample.mark_packets, now);
+        if !sample.are_marks_quiet {
+            self.marks_quiet_since = now;
         }
 
-        let quiet_time = now.since(self.last_packet);
+        let last_mark_packet = self.marks.changed.min(self.marks_quiet_since);
+        let quiet_time = now.since(self.services.changed.max(last_mark_packet));
         let is_idle = self.is_counted && quiet_time >= IDLE_TIME;
         let is_closing = sample.left.inactive > sample.flows && quiet_time < CLOSING_TIME;
         if sample.left.active > 0 && !is_idle {
@@ -136,6 +160,20 @@ mod tests {
         assert_eq!(end(with(0, 1), true), Some(13));
         assert_eq!(end(Sample { flows: 1, ..with(0, 1) }, true), Some(60));
         assert_eq!(end(Sample { reusable: 1, ..with(0, 1) }, true), None);
+    }
+
+    #[test]
+    fn busy_flows_of_a_mark_keep_no_other_connection_busy() {
+        let at = |second| Time::from_nanos(0) + Duration::from_secs(second);
+        let mut traffic = Traffic::new(at(0), Duration::from_secs(600), true);
+
+        let end = (0..600).find(|&second| {
+            let sample =
+                Sample { flows: 1, mark_packets: second, are_marks_quiet: second > 10, ..with(1, 1) };
+            traffic.observe(&sample, at(second)).is_none()
+        });
+
+        assert_eq!(end, Some(130));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 //! `preconditions` decides whether it may go on, `end_conditions` when its wait is over, and `steps` does the I/O.
 
 mod end_conditions;
+mod mark_connections;
 mod preconditions;
 mod steps;
 

@@ -1,10 +1,12 @@
 //! The steps of an evacuation: drain, turn on the sysctls, wait, remove the servers, and restore the sysctls.
 
+use std::mem;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::Ipvs;
-use lvs_core::ipvs::table::Table;
+use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::sys::netlink::ipvs;
 use lvs_core::sys::output::Results;
 use lvs_core::sys::poll::Poll;
@@ -14,6 +16,7 @@ use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
 use lvs_protocol::tcpcheck::{Client, Request, Status};
 
 use super::end_conditions::{Fate, Sample, Traffic, drops_connections_at_once};
+use super::mark_connections::MarkConnections;
 use super::preconditions::{
     DirectedVips, check_no_flows, check_other_servers, check_quorum, check_schedulers, persistent_entries,
     vips_of,
@@ -26,7 +29,7 @@ use crate::commands::drain_wait::{
     DrainWait, TableEntries, check_still_drained, read_entries, stays_drained,
 };
 use crate::commands::other_addresses::warn_of_other_addresses;
-use crate::drain::evacuation::must_leave;
+use crate::drain::evacuation::{is_mark, is_udp, must_leave};
 use crate::scale_out::by_vip::LocalVips;
 use crate::sysctls::lease;
 use crate::sysctls::roll::Sysctls;
@@ -79,7 +82,7 @@ struct Evacuation<'a> {
     table: Table,
     /// The servers' entries, including those that the kernel lacks.
     entries: TableEntries,
-    /// Those of the entries that the last step removes.
+    /// Those of the entries that the last step always removes.
     leaving: TableEntries,
     drops_at_once: bool,
     /// True if `expire_nodest_conn` must stay off. TCP clients still leave, because a director sees the connections of
@@ -126,17 +129,23 @@ impl<'a> Evacuation<'a> {
 
     /// Evacuates the drained servers, and returns their counters at the end of the wait.
     fn run(&self, sysctls: &mut Sysctls, timeout: Duration) -> Result<Sample> {
-        let last = self.move_clients(sysctls, timeout)?;
-        self.remove()?;
+        let mut marks = MarkConnections::read(&self.entries)?;
+        let last = self.move_clients(sysctls, timeout, &mut marks)?;
+        self.remove(&marks)?;
         Ok(last)
     }
 
-    fn move_clients(&self, sysctls: &mut Sysctls, timeout: Duration) -> Result<Sample> {
-        let has_sticky_clients = self.has_sticky_clients();
-        let servers = &self.args.servers;
+    fn move_clients(
+        &self,
+        sysctls: &mut Sysctls,
+        timeout: Duration,
+        marks: &mut MarkConnections,
+    ) -> Result<Sample> {
+        let (servers, has_sticky_clients) = (&self.args.servers, self.has_sticky_clients());
         let mut traffic = Traffic::new(clock::now(), timeout, !IpvsSysctl::RunEstimation.is_off());
-        let (vips, mut directed) = (vips_of(&self.entries), DirectedVips::new(&self.status));
+        let (vips, mut directed) = (&vips_of(&self.entries) | &marks.vips, DirectedVips::new(&self.status));
         let mut wait = DrainWait::start(servers, timeout)?;
+        let mut are_marks_quiet = false;
         loop {
             // A run of `sysctl --system` may turn them off meanwhile.
             if !self.may_loop {
@@ -154,7 +163,8 @@ impl<'a> Evacuation<'a> {
                 }
             }
 
-            let sample = self.sample(sysctls)?;
+            let mut sample = self.sample(sysctls, marks)?;
+            sample.are_marks_quiet = are_marks_quiet;
             if let Err(refusal) = directed.check(&vips, &LocalVips::read()?) {
                 bail!("{refusal}; {}", stays_drained(servers));
             }
@@ -163,39 +173,72 @@ impl<'a> Evacuation<'a> {
                 Some(obstacle) => wait.pause(sample.left, &obstacle.to_string())?,
                 None => return Ok(sample),
             }
+
+            // A drained server gets no new flows, and without flows the counters are enough.
+            are_marks_quiet = false;
+            if !marks.flows.is_empty() {
+                let earlier = mem::replace(marks, MarkConnections::read(&self.entries)?);
+                are_marks_quiet = marks.is_quiet_since(&earlier);
+            }
         }
     }
 
-    fn sample(&self, sysctls: &Sysctls) -> Result<Sample> {
+    /// Returns true if the last step removes this entry. The UDP flows of a mark move only then.
+    fn is_leaving(&self, key: &ServiceKey, server: Endpoint, marks: &MarkConnections) -> bool {
+        self.leaving.contains(&(*key, server)) || self.has_movable_flows(key, server, marks)
+    }
+
+    fn has_movable_flows(&self, key: &ServiceKey, server: Endpoint, marks: &MarkConnections) -> bool {
+        is_mark(key) && !self.may_loop && marks.flows.contains_key(&server.addr)
+    }
+
+    fn sample(&self, sysctls: &Sysctls, marks: &MarkConnections) -> Result<Sample> {
         // A daemon with `--reset-after` keeps the sysctl on until these connections have expired.
         let sysctl = IpvsSysctl::ExpireNodestConn;
         let is_sysctl_temporary =
             (sysctls.is_temporary(sysctl) || sysctl.is_temporary()) && !lease::is_in_use(sysctl)?;
-        let mut sample = Sample::default();
+        let (mut sample, mut uncounted_flows) = (Sample::default(), marks.flows.clone());
         for (key, server) in read_entries(&self.entries)? {
             let fate = if self.may_loop {
                 Fate::Kept
-            } else if self.drops_at_once && self.leaving.contains(&(key, server.endpoint)) {
+            } else if self.drops_at_once && self.is_leaving(&key, server.endpoint, marks) {
                 Fate::Dropped
             } else if is_sysctl_temporary {
                 Fate::Kept
             } else {
                 Fate::Rescheduled
             };
-            sample.add(&key, &server, fate);
+
+            let mut flows = if is_udp(&key) { u64::from(server.inactive) } else { 0 };
+            if self.has_movable_flows(&key, server.endpoint, marks) {
+                // The connection table does not say which of a server's marks a flow has.
+                let uncounted = uncounted_flows.entry(server.endpoint.addr).or_default();
+                flows = u64::from(server.inactive).min(*uncounted);
+                *uncounted -= flows;
+            }
+            sample.add(&key, &server, flows, fate);
         }
         Ok(sample)
     }
 
-    fn remove(&self) -> Result<()> {
+    fn remove(&self, marks: &MarkConnections) -> Result<()> {
+        let mut leaving = self.entries.clone();
+        leaving.retain(|(key, server)| self.is_leaving(key, *server, marks));
+        let because_of_flows = &leaving - &self.leaving;
+        let mut with_flows = self.args.servers.clone();
+        with_flows.retain(|one| because_of_flows.iter().any(|(_, server)| one.selects(*server)));
+
+        if !with_flows.is_empty() {
+            self.daemon.send(&Request::LeaveMarks(with_flows))?;
+        }
         self.daemon.send(&Request::FinishEvacuation(self.args.servers.clone()))?;
-        if self.leaving.is_empty() {
+        if leaving.is_empty() {
             return Ok(());
         }
 
         Poll::new()?.wait(Some(clock::now() + FLUSH_TIME), &mut Vec::new())?;
         // The daemon goes by its configuration, which lacks persistence that was added by hand.
-        if let Some((key, server)) = read_entries(&self.leaving)?.first() {
+        if let Some((key, server)) = read_entries(&leaving)?.first() {
             bail!(
                 "{key} still has {}, so clients can return; remove it with 'tcpcheck drain --now'",
                 server.endpoint
