@@ -21,6 +21,7 @@ use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::time::Time;
 use lvs_protocol::doctor::Code;
 use lvs_protocol::options_file;
+use lvs_protocol::options_file::is_reset_after_running;
 use lvs_protocol::vrrpd::SyncState;
 use serde::de::DeserializeOwned;
 
@@ -211,6 +212,7 @@ fn collect_director(
     if is_loaded && (has_services || !ipvs.services().is_empty()) {
         evidence.is_director = true;
         settings = Some(Job::start("ipvsctl", &["settings"]));
+        ipvs.has_reset_after = is_reset_after_running();
         ipvs.hash_order = observe("server order", deadline, hash_order::read);
         ipvs.earlier_connections = observe("connections", deadline, connections::sample);
     }

@@ -239,6 +239,12 @@ impl Configuration {
         servers.filter(|real| server.is_server(*real.endpoint)).flat_map(|real| &real.checks).collect()
     }
 
+    /// Returns true if a real server has `inhibit_on_failure` in one of its services.
+    pub(crate) fn inhibits(&self, server: Endpoint) -> bool {
+        let mut servers = self.virtual_servers().iter().flat_map(|service| &service.real_servers);
+        servers.any(|real| real.endpoint.addr == server.addr && *real.inhibit_on_failure)
+    }
+
     /// Returns the finding that says why a script cannot run.
     pub(crate) fn rejection(&self, command: &Command) -> Option<&ConfigFinding> {
         let line = command.argv.place.line;
@@ -368,6 +374,8 @@ pub(crate) struct Ipvs {
     pub table: Observed<Table>,
     pub hash_order: Observed<HashOrder>,
     pub settings: Observed<Vec<Setting<Code>>>,
+    /// True if `tcpcheck watch --reset-after` turns the sysctls that move clients on whenever they are needed.
+    pub has_reset_after: bool,
     /// Samples of the connection table, from before and after the probes.
     pub earlier_connections: Observed<Vec<Entry>>,
     pub connections: Observed<Vec<Entry>>,

@@ -2,6 +2,7 @@
 //!
 //! They apply to the whole network namespace, and exist only while the module `ip_vs` is loaded.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
 use std::net::IpAddr;
@@ -9,6 +10,7 @@ use std::path::PathBuf;
 
 use lvs_core::runtime::config::addresses;
 use lvs_core::runtime::ownership::service_owner::watch_file;
+use lvs_core::sys::file;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::sysctl::{self, Key, SysctlError};
 
@@ -166,6 +168,26 @@ impl IpvsSysctl {
         let value = self.value()?;
         Some(if was_temporary || self.is_temporary() { 0 } else { value })
     }
+
+    /// Like [`Self::admin_value`], but also returns 0 if a roll or an evacuation has turned the sysctl on.
+    pub fn lasting_value(self) -> Option<i32> {
+        let belonged_to_roll = self.belongs_to_roll();
+        let value = self.admin_value()?;
+        Some(if belonged_to_roll || self.belongs_to_roll() { 0 } else { value })
+    }
+
+    fn belongs_to_roll(self) -> bool {
+        let Ok(json) = roll_file().and_then(|path| file::read_state(&path)) else { return false };
+        serde_json::from_slice::<BTreeSet<Key>>(&json).is_ok_and(|keys| keys.contains(&self.key()))
+    }
+}
+
+/// Returns the file with a JSON list of the [keys](IpvsSysctl::key) that a roll or an evacuation has turned on.
+///
+/// # Errors
+/// The network namespace cannot be identified.
+pub fn roll_file() -> io::Result<PathBuf> {
+    watch_file(1, ".roll")
 }
 
 /// The facts that show whether this director and its peer forward to each other. An unknown fact is false.

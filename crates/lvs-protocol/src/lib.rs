@@ -20,6 +20,7 @@ pub mod marks;
 pub mod options_file;
 pub mod paths;
 pub mod plan;
+pub mod reset_after_advice;
 pub mod rs_prep;
 pub mod running_table;
 mod server_selection;

@@ -8,6 +8,7 @@ mod late_failures;
 mod replicas;
 mod self_drain;
 mod site;
+mod temporary_sysctls;
 mod traffic;
 mod web;
 

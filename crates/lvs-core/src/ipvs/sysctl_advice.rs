@@ -13,8 +13,7 @@ pub const NAMES: [&str; 5] =
     ["expire_nodest_conn", "expire_quiescent_template", "conn_reuse_mode", "sloppy_tcp", "run_estimation"];
 
 /// When to turn on `expire_nodest_conn`. Either value harms some clients, and a table does not show which harm is less.
-pub const EXPIRE_NODEST_CONN_RULE: &str =
-    "leave it at 0, except with --reset-after, --quiescent, inhibit_on_failure or UDP without -o";
+pub const EXPIRE_NODEST_CONN_RULE: &str = "leave it at 0, unless --quiescent, inhibit_on_failure or UDP without -o is used without --reset-after and --by-vip";
 
 /// A sysctl with its effect on the clients of a table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -24,6 +24,8 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The daemons' options that name a file to read, apart from the configuration.
 const INPUT_FILE_OPTIONS: [&str; 2] = ["--drain-file", "--password-file"];
+/// The timeout of a query that only decides on a hint.
+const HINT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The command line and the configuration of a running daemon.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -80,6 +82,14 @@ impl Invocation {
             files.extend(path.map(|path| directory.join(path)));
         }
         files
+    }
+
+    /// Returns true if `option`, which takes a value, is in effect. A reload may have added or removed it.
+    fn has_option(&self, option: &str) -> bool {
+        match &self.options {
+            Some(options) => value_in(&options.command_line(&options.from_file), option).is_some(),
+            None => value_in(&self.arguments, option).is_some(),
+        }
     }
 
     /// Returns true if the daemon has a configuration file that has changed since it was loaded, or may have.
@@ -184,6 +194,17 @@ impl Presence {
             Err(e) => Err(e.into()),
         }
     }
+}
+
+/// Returns true if a tcpcheck daemon of this network namespace has `--reset-after`, and responds to this user.
+pub fn is_reset_after_running() -> bool {
+    for daemon in tcpcheck::Client::all(HINT_TIMEOUT) {
+        let Ok(json) = daemon.send(&Request::Invocation) else { continue };
+        if serde_json::from_str::<Invocation>(&json).is_ok_and(|its| its.has_option("--reset-after")) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns the `--socket` of this host's vrrpd.

@@ -20,7 +20,7 @@ pub use crate::daemon_units::unit::{Daemon, PATH};
 pub use crate::daemon_units::variable::{is_mentioned, value, value_in, words, words_in};
 pub use check::CheckCommand;
 pub use ignored_text::ignored_text;
-pub use invocation::{Invocation, Presence, QueryError, vrrpd_socket_name};
+pub use invocation::{Invocation, Presence, QueryError, is_reset_after_running, vrrpd_socket_name};
 pub use next_start::default_config;
 pub use planned::{PlanError, PlannedOptions};
 pub use reload::{

@@ -13,6 +13,7 @@ use lvs_core::sys::output::{Results, print_error};
 use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
+use lvs_protocol::options_file::is_reset_after_running;
 use lvs_protocol::tcpcheck::{Client, ClientError, DrainMode, Drained, Request, RequestError, SilentVip};
 
 use super::client::{SocketArgs, print_response, real_servers, warn};
@@ -191,9 +192,10 @@ fn count_connections(args: &ServersArgs) -> anyhow::Result<RemainingConnections>
 
 /// Warns about the clients that weight 0 does not keep away.
 fn warn_of_returning_clients(left: RemainingConnections) {
-    let clients = if left.persistent > 0 && IpvsSysctl::ExpireQuiescentTemplate.is_off() {
+    let stays_off = |sysctl: IpvsSysctl| sysctl.admin_value() == Some(0);
+    let clients = if left.persistent > 0 && stays_off(IpvsSysctl::ExpireQuiescentTemplate) {
         "sticky clients"
-    } else if left.inactive > 0 && IpvsSysctl::ExpireNodestConn.is_off() {
+    } else if left.inactive > 0 && stays_off(IpvsSysctl::ExpireNodestConn) && !is_reset_after_running() {
         "clients that reuse a port"
     } else {
         return;

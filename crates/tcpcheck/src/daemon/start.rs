@@ -28,6 +28,7 @@ use lvs_core::sys::{clock, run_dir};
 use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
 use lvs_protocol::options_file::{DaemonOptions, RunningOptions};
 use lvs_protocol::plan::KnownFindings;
+use lvs_protocol::reset_after_advice::evaluate_with_reset_after;
 use lvs_protocol::running_table::Store;
 use lvs_protocol::sysctl_command::set_permanently;
 
@@ -288,18 +289,20 @@ impl Daemon {
         let all = &self.monitor.config().virtual_servers;
         let has_inhibit_on_failure =
             all.iter().flat_map(|vs| &vs.real_servers).any(|s| *s.inhibit_on_failure);
-        let value = |name: &str| IpvsSysctl::from_short_name(name)?.value();
+        let value = |name: &str| IpvsSysctl::from_short_name(name)?.admin_value();
         // Include only the servers that matter here. A full copy would double the memory of the table.
         let table = self.table.as_ref().map(|_| self.monitor.table_with(sysctl_advice::depends_on_servers));
-        let settings = table.map(|table| sysctl_advice::evaluate(&table, has_inhibit_on_failure, value));
+        let evaluate =
+            if self.args.reset_after.is_some() { evaluate_with_reset_after } else { sysctl_advice::evaluate };
+        let settings = table.map(|table| evaluate(&table, has_inhibit_on_failure, value));
+
         let nodest = IpvsSysctl::ExpireNodestConn;
         // Either value of expire_nodest_conn harms some clients, so the choice is left to the site.
         let (choices, others): (Vec<_>, Vec<_>) =
             settings.into_iter().flatten().partition(|setting| setting.name == nodest.short_name());
 
         let layout = Layout { has_by_vip: self.args.by_vip, ..Layout::default() };
-        let is_off = choices.iter().any(|setting| setting.value == 0);
-        if is_off && self.args.reset_after.is_none() && nodest.is_safe_in(layout) {
+        if choices.iter().any(|setting| setting.advised.is_some()) && nodest.is_safe_in(layout) {
             if self.monitor.is_quiescent() {
                 log::warn!(
                     "{nodest} is 0, but --quiescent needs 1: a client that reuses the port of a closed connection \

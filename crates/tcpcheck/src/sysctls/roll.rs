@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use lvs_core::sys::file;
 use lvs_core::sys::lock::Lock;
 use lvs_core::sys::sysctl::{self, Key};
-use lvs_protocol::ipvs_sysctl::IpvsSysctl;
+use lvs_protocol::ipvs_sysctl::{IpvsSysctl, roll_file};
 
 use crate::config::run_file;
 use crate::sysctls::lease;
@@ -45,7 +45,7 @@ pub(crate) struct Sysctls {
 impl Sysctls {
     /// Excludes other rolls, and loads what a killed one has left behind.
     pub(crate) fn lock() -> Result<Self> {
-        let (lock_file, state_file) = (run_file(1, LOCK_FILE_ENDING)?, run_file(1, ".roll")?);
+        let (lock_file, state_file) = (run_file(1, LOCK_FILE_ENDING)?, roll_file()?);
         let lock = Lock::try_take(&lock_file).with_context(|| lock_file.display().to_string())?;
         let lock = lock
             .context("another roll is running on this host, or an evacuation; wait until it has finished")?;

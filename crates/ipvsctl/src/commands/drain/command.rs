@@ -151,7 +151,12 @@ fn drain_targets(
     let notes = change(client, saved, &targets, &changes)?;
     drop(lock);
 
-    Results::print(&(messages::opening(&targets, IpvsSysctl::ExpireQuiescentTemplate.is_on()) + &notes));
+    Results::print(
+        &(messages::opening(
+            &targets,
+            IpvsSysctl::ExpireQuiescentTemplate.admin_value().is_some_and(|value| value != 0),
+        ) + &notes),
+    );
     let limits = Limits {
         timeout: args.wait,
         skip_inactive: args.skip_inactive,

@@ -4,16 +4,17 @@ use std::fmt::Write;
 use std::path::Path;
 
 use lvs_core::addr::Family;
-use lvs_core::ipvs::sysctl_advice::EXPIRE_NODEST_CONN_RULE;
+use lvs_core::ipvs::sysctl_advice::{EXPIRE_NODEST_CONN_RULE, evaluate};
 use lvs_core::ipvs::table::Table;
 use lvs_core::runtime::config;
-use lvs_core::runtime::config::table_facts::evaluate_sysctls;
 use lvs_core::runtime::firewall::{Ruleset, rulesets};
 use lvs_core::sys::file::{self, replace_file};
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::sysctl::{self, Key};
 use lvs_protocol::findings::Severity;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
+use lvs_protocol::options_file::is_reset_after_running;
+use lvs_protocol::reset_after_advice::evaluate_with_reset_after;
 use lvs_protocol::sysctl_command::set_permanently;
 
 use super::entry::{EXPIRE_NODEST_CONN, Entry, Target, is_nearly_full, neighbour_key};
@@ -45,7 +46,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let snapshot = Snapshot::read(&mut Client::open()?)?;
     let mut entries = check(&snapshot)?;
     if args.fix {
-        for Entry { setting, target } in &entries {
+        for Entry { setting, target, .. } in &entries {
             if let (Target::Sysctl { key, .. }, Some(value)) = (target, setting.advised) {
                 sysctl::write(key, value).map_err(|e| Failure::Refused(e.to_string()))?;
                 if setting.name == EXPIRE_NODEST_CONN {
@@ -86,7 +87,7 @@ fn check(snapshot: &Snapshot) -> Result<Vec<Entry>, Failure> {
     let table = lvs_core::ipvs::table(services);
     let host = host_state::host(snapshot, &table)
         .map_err(|e| Failure::Refused(format!("cannot read the network configuration: {e}")))?;
-    let mut entries: Vec<Entry> = evaluate_sysctls(&table, false).into_iter().map(Entry::from).collect();
+    let mut entries = check_failure_sysctls(&table);
     entries.extend(connection_table::check(&host));
     entries.extend(host.schedule_icmp.map(|value| schedule_icmp(&table, value)));
     entries.extend(host.neighbours.iter().flat_map(neighbour_limits));
@@ -96,10 +97,30 @@ fn check(snapshot: &Snapshot) -> Result<Vec<Entry>, Failure> {
     Ok(entries)
 }
 
+/// Checks the sysctls that matter when a real server or a director fails.
+fn check_failure_sysctls(table: &Table) -> Vec<Entry> {
+    let read = |name: &str| IpvsSysctl::from_short_name(name)?.value();
+    let settings = if is_reset_after_running() {
+        evaluate_with_reset_after(table, false, read)
+    } else {
+        evaluate(table, false, read)
+    };
+
+    let mut entries: Vec<Entry> = settings.into_iter().map(Entry::from).collect();
+    for entry in &mut entries {
+        if let Some(value) =
+            IpvsSysctl::from_short_name(entry.setting.name).and_then(IpvsSysctl::lasting_value)
+        {
+            entry.set_lasting_value(value);
+        }
+    }
+    entries
+}
+
 fn text(entries: &[Entry]) -> String {
     let mut out = String::new();
     // Writing to a String cannot fail.
-    for Entry { setting, target } in entries {
+    for Entry { setting, target, .. } in entries {
         // The firewall's entries are no kernel settings, and their value is only a count.
         if setting.key.contains('.') {
             out += &fit_line(&format!("{} = {}", setting.key, setting.value), 8);
@@ -227,13 +248,13 @@ fn write(entries: &mut [Entry], fix: bool) -> Result<(), Failure> {
 /// depend on the IPVS table, so a run with an empty table must not remove what the services need after the next boot.
 fn sysctl_lines(entries: &[Entry], previous: &str) -> String {
     let stored = entries.iter().filter(|entry| matches!(entry.target, Target::Sysctl { persist: true, .. }));
-    let stored: Vec<_> = stored.map(|entry| &entry.setting).collect();
+    let stored: Vec<_> = stored.collect();
     let is_kept = |line: &&str| {
         let key = line.split_once('=').map(|(key, _)| key.trim());
-        !line.starts_with('#') && key.is_some_and(|key| stored.iter().all(|new| new.key != key))
+        !line.starts_with('#') && key.is_some_and(|key| stored.iter().all(|new| new.setting.key != key))
     };
     let kept = previous.lines().filter(is_kept).map(|line| format!("{line}\n"));
-    stored.iter().map(|new| format!("{} = {}\n", new.key, new.value)).chain(kept).collect()
+    stored.iter().map(|new| format!("{} = {}\n", new.setting.key, new.lasting_value)).chain(kept).collect()
 }
 
 fn write_file(path: &str, lines: &str) -> Result<(), Failure> {

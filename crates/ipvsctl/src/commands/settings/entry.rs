@@ -14,7 +14,7 @@ pub(super) const FIX_COMMAND: &str = "ipvsctl settings --fix --persist";
 /// What `--fix` and `--persist` may do with a setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Target {
-    /// A sysctl. `--fix` writes the advised value, and `--persist` stores the current one if `persist` is true.
+    /// A sysctl. `--fix` writes the advised value, and `--persist` stores the lasting one if `persist` is true.
     Sysctl { key: Key, persist: bool },
     /// An option of the `ip_vs` module, which `--fix --persist` stores for the next time it is loaded.
     ModuleOption,
@@ -27,6 +27,8 @@ pub(super) enum Target {
 pub(super) struct Entry {
     pub setting: Setting<&'static str>,
     pub target: Target,
+    /// The value that `--persist` stores. It differs from the current one while that is temporary.
+    pub lasting_value: i32,
 }
 
 impl Entry {
@@ -34,13 +36,22 @@ impl Entry {
     pub(super) fn new(name: &'static str, key: &(impl ToString + ?Sized), value: i32, meaning: &str) -> Self {
         let (key, meaning) = (key.to_string(), meaning.to_owned());
         let setting = Setting { name, value, meaning, advised: None, key, severity: Severity::Ok, fix: None };
-        Self { setting, target: Target::Manual }
+        Self { setting, target: Target::Manual, lasting_value: value }
     }
 
     /// Creates a healthy entry for a sysctl that `--fix` may write.
     pub(super) fn sysctl(name: &'static str, key: Key, value: i32, meaning: &str, persist: bool) -> Self {
         let entry = Self::new(name, &key, value, meaning);
         Self { target: Target::Sysctl { key, persist }, ..entry }
+    }
+
+    /// Records the value that the sysctl has once tcpcheck has restored it.
+    pub(super) fn set_lasting_value(&mut self, value: i32) {
+        self.lasting_value = value;
+        if value == 0 && self.setting.value != 0 {
+            "tcpcheck has turned it on for a failed server, a roll or an evacuation; --persist saves 0"
+                .clone_into(&mut self.setting.meaning);
+        }
     }
 
     /// Marks the entry as a problem that the value `advised` solves.

@@ -261,7 +261,9 @@ impl<'a> VirtualService<'a> {
         let (network, addr) = (&self.evidence.network, server.address);
         if entry.client.port == 0 {
             let code = Code::ExpireQuiescentTemplate;
-            let is_kept = is_down && self.evidence.ipvs.setting(&code) == Some(0);
+            let Evidence { config, ipvs, .. } = self.evidence;
+            let will_move = ipvs.has_reset_after && !config.inhibits(entry.server);
+            let is_kept = is_down && !will_move && ipvs.setting(&code) == Some(0);
             return is_kept.then_some((Critical, code, "persistent clients"));
         }
         let is_gone = !self.is_local(server)
@@ -284,7 +286,8 @@ impl<'a> VirtualService<'a> {
         let (evidence, code) = (self.evidence, Code::ExpireNodestConn);
         let mut checked = evidence.daemons.checked_servers().filter_map(|server| server.address.parse().ok());
         let is_abandoned = self.is_recent(entry) && !checked.any(|at: Endpoint| at.addr == entry.server.addr);
-        if !is_down && !is_abandoned || entry.client.port == 0 || evidence.ipvs.setting(&code) == Some(1) {
+        let will_expire = evidence.ipvs.has_reset_after || evidence.ipvs.setting(&code) == Some(1);
+        if !is_down && !is_abandoned || entry.client.port == 0 || will_expire {
             return None;
         }
         // A server that still works was probably taken out on purpose, and only the hanging clients are a surprise.
@@ -340,13 +343,17 @@ impl<'a> VirtualService<'a> {
             return REPAIR_SERVER.to_owned();
         }
 
-        let expire = set_permanently(IpvsSysctl::ExpireNodestConn.name(), 1);
+        let removal = self.removal_command(server);
+        if self.evidence.ipvs.has_reset_after {
+            return removal;
+        }
+        format!("{} && {removal}", set_permanently(IpvsSysctl::ExpireNodestConn.name(), 1))
+    }
+
+    fn removal_command(&self, server: Endpoint) -> String {
         // A deletion would also remove the server from the running table, so that it never returns.
         if self.evidence.config.has_rules {
-            return format!(
-                "{expire} && tcpcheck drain --now {}  # resume it later",
-                word(&server.to_string())
-            );
+            return format!("tcpcheck drain --now {}  # resume it later", word(&server.to_string()));
         }
         let family = if self.table.is_ipv6() { " -6" } else { "" };
         let service = match self.table.endpoint() {
@@ -354,7 +361,7 @@ impl<'a> VirtualService<'a> {
             None => format!("-f {}{family}", self.table.mark.unwrap_or(0)),
         };
         let server = server.to_string();
-        format!("{expire} && ipvsctl -d {service} -r {}", word(&server))
+        format!("ipvsctl -d {service} -r {}", word(&server))
     }
 
     /// Points out the idle timeout if it is short, or the clients seem to keep idle connections. An expired one leaves no trace.

@@ -455,6 +455,33 @@ fn no_fix_turns_expire_nodest_conn_on_with_by_vip() {
 }
 
 #[test]
+fn sysctls_that_reset_after_manages_are_no_problem() {
+    let is_off = |name| json!({"name": name, "key": "", "value": 0, "meaning": "", "severity": "ok"});
+    for (client, state, weight_zero, code) in [
+        ("9.9.9.9:1000", "ESTABLISHED", false, "expire_nodest_conn"),
+        ("9.9.9.9:0", "ASSURED", true, "expire_quiescent_template"),
+    ] {
+        let mut evidence = balancer("tcp", &[(client, state, 890)]);
+        evidence.ipvs.connections.edit()[0].server = "10.1.0.3:80".parse().unwrap();
+        evidence.ipvs.settings = seen(json!([is_off(code)]));
+        if weight_zero {
+            let failed = json!({"address": "10.1.0.3", "port": 80, "forward": "masq", "weight": 0,
+                "upper_threshold": 0, "active_connections": 0, "inactive_connections": 1});
+            evidence.ipvs.table.edit().services[0].servers.push(from_value(failed).unwrap());
+        }
+        let service = json!({"name": "10.0.0.1:80", "quorum": true, "sorry": false, "servers": [{"address": "10.1.0.3:80"}]});
+        evidence.daemons.checks = check_status(json!({"services": [service]}));
+
+        for has_reset_after in [false, true] {
+            evidence.ipvs.has_reset_after = has_reset_after;
+            let report = diagnose(&evidence, HOUR);
+            let mut findings = report.problems.iter().chain(&report.notes);
+            assert_eq!(findings.any(|found| found.code.to_string() == code), !has_reset_after, "{code}");
+        }
+    }
+}
+
+#[test]
 fn vip_must_not_widen_the_network() {
     for (vip, expected) in [("10.0.0.1/8", &["vip-mask"][..]), ("10.0.0.1/24", &[]), ("10.0.0.1/32", &[])] {
         let mut evidence = master("", &["0.0.0.0:80"]);

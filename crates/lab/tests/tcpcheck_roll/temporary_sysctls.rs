@@ -1,0 +1,108 @@
+//! The other commands, while `--reset-after` or a roll manages the sysctls that move clients.
+
+use std::net::TcpStream;
+
+use lab::{Daemon, Host, SECONDS, pause, wait};
+
+use crate::site::{Options, ROUND_ROBIN, Site};
+use crate::{expect_exit, finish_update, sysctls};
+
+const STICKY: Options = ("-s rr -p 3600", "-g");
+const ROLL: &str = "tcpcheck roll --grace 1s --settle 0 10.0.0.1 -- /etc/update";
+
+fn restart_with_reset_after(site: &Site) -> Daemon {
+    site.daemons[0].stop(5 * SECONDS);
+    let options = "--rules /etc/rules --check http://10.0.1.100/ --interval 1 --retries 1 --reset-after 5m";
+    let daemon = site.director.spawn(&format!("tcpcheck watch {options}"));
+    daemon.wait_for_line("watching", 10 * SECONDS);
+    daemon
+}
+
+/// Fails the first server's health page, and waits until the daemon has turned both sysctls on.
+fn fail_server_with_clients(site: &Site) -> [TcpStream; 2] {
+    site.director.ok("tcpcheck drain 10.0.0.2");
+    let open = site.idle_connections();
+    site.director.ok("tcpcheck resume 10.0.0.2");
+
+    site.servers[0].0.write("/run/broken", "");
+    wait(20 * SECONDS, "both sysctls", || sysctls(&site.director) == "1\n1\n");
+    open
+}
+
+#[track_caller]
+fn assert_persisted_as_off(host: &Host) {
+    host.ok("ipvsctl settings --persist");
+    let saved = host.read("/etc/sysctl.d/90-lvs-director.conf");
+    assert!(
+        saved.contains("expire_nodest_conn = 0") && saved.contains("expire_quiescent_template = 0"),
+        "{saved}"
+    );
+}
+
+#[track_caller]
+fn assert_no_advice(host: &Host) {
+    for command in ["lvs-doctor", "tcpcheck check -f /etc/rules", "ipvsctl check /etc/rules"] {
+        let output = host.run(command);
+        assert!(output.stderr.is_empty() && !output.stdout.contains("expire_"), "{output}");
+    }
+
+    let settings: serde_json::Value = serde_json::from_str(&host.ok("ipvsctl settings --json")).unwrap();
+    assert!(settings.as_array().unwrap().iter().all(|setting| setting["advised"].is_null()), "{settings}");
+    assert_persisted_as_off(host);
+}
+
+#[test]
+fn no_command_advises_or_saves_what_reset_after_sets() {
+    let site = Site::new(STICKY);
+    let (host, _daemon) = (&site.director, restart_with_reset_after(&site));
+    assert_eq!(sysctls(host), "0\n0\n");
+    assert_no_advice(host);
+
+    let _open = fail_server_with_clients(&site);
+    assert_no_advice(host);
+}
+
+#[test]
+fn values_of_a_roll_are_not_saved() {
+    let site = Site::new(STICKY);
+    let roll = site.director.spawn(ROLL);
+    roll.wait_for_line("updating", 20 * SECONDS);
+
+    assert_eq!(sysctls(&site.director), "1\n1\n");
+    assert_persisted_as_off(&site.director);
+
+    finish_update(&site.director, 0);
+    expect_exit(&roll, 0, &[]);
+}
+
+#[test]
+fn roll_keeps_the_values_that_it_has_found() {
+    let site = Site::new(STICKY);
+    let (host, _daemon) = (&site.director, restart_with_reset_after(&site));
+    let _open = fail_server_with_clients(&site);
+    let roll = host.spawn(ROLL);
+    roll.wait_for_line("updating", 20 * SECONDS);
+
+    site.servers[0].0.ok("rm /run/broken");
+    wait(20 * SECONDS, "the recovery", || host.tcpcheck_status().services[0].servers[0].up);
+    // The daemon reconsiders the sysctls every 5 s.
+    pause(10 * SECONDS);
+    assert_eq!(sysctls(host), "1\n1\n");
+
+    finish_update(host, 0);
+    expect_exit(&roll, 0, &[]);
+    wait(30 * SECONDS, "the previous values", || sysctls(host) == "0\n0\n");
+}
+
+#[test]
+fn drain_warns_only_of_the_clients_that_reset_after_leaves() {
+    for (options, warns) in [(ROUND_ROBIN, false), (STICKY, true)] {
+        let site = Site::new(options);
+        let _daemon = restart_with_reset_after(&site);
+        drop(site.idle_connections());
+
+        let output = site.director.run("tcpcheck drain 10.0.0.1 10.0.0.2");
+
+        assert_eq!(output.stderr.contains("can still reach a drained server"), warns, "{output}");
+    }
+}
