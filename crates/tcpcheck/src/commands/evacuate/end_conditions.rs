@@ -130,12 +130,6 @@ impl Traffic {
     }
 }
 
-/// Returns true if this kernel release drops a removed server's connections before their next packet.
-pub(super) fn drops_connections_at_once(release: &str) -> bool {
-    let mut numbers = release.split(['.', '-']).map_while(|number| number.parse::<u32>().ok());
-    numbers.next().zip(numbers.next()) >= Some((5, 9))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -179,11 +173,5 @@ mod tests {
     #[test]
     fn no_connection_is_idle_without_packet_counters() {
         assert_eq!(end(with(1, 0), false), None);
-    }
-
-    #[test]
-    fn old_or_unknown_kernel_keeps_connections() {
-        let releases = ["", "4.18.0-553.el8", "5.10.0", "7.2-rc1"];
-        assert_eq!(releases.map(drops_connections_at_once), [false, false, true, true]);
     }
 }

@@ -5,17 +5,18 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use lvs_core::addr::Endpoint;
+use lvs_core::internal::KernelVersion;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs;
 use lvs_core::sys::output::Results;
 use lvs_core::sys::poll::Poll;
-use lvs_core::sys::{clock, file};
 use lvs_core::text::pluralize;
 use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
 use lvs_protocol::tcpcheck::{Client, Request, Status};
 
-use super::end_conditions::{Fate, Sample, Traffic, drops_connections_at_once};
+use super::end_conditions::{Fate, Sample, Traffic};
 use super::mark_connections::MarkConnections;
 use super::preconditions::{
     DirectedVips, check_no_flows, check_other_servers, check_quorum, check_schedulers, persistent_entries,
@@ -84,6 +85,7 @@ struct Evacuation<'a> {
     entries: TableEntries,
     /// Those of the entries that the last step always removes.
     leaving: TableEntries,
+    /// True if the kernel drops a removed server's connections before their next packet.
     drops_at_once: bool,
     /// True if `expire_nodest_conn` must stay off. TCP clients still leave, because a director sees the connections of
     /// its own server close completely.
@@ -102,8 +104,7 @@ impl<'a> Evacuation<'a> {
             }
         }
 
-        let release = file::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
-        let drops_at_once = drops_connections_at_once(&release);
+        let drops_at_once = KernelVersion::running() >= Some(KernelVersion::new(5, 9));
         let layout = Layout::read(entries.iter().map(|(_, server)| server.addr))?;
         let may_loop = !IpvsSysctl::ExpireNodestConn.is_safe_in(layout);
         let daemon = args.daemon.client()?;
