@@ -83,12 +83,7 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
     let rules = needs_rules.then(firewall::list_rules).flatten();
     let marks = rules.as_ref().map_or(&[][..], |rules| &rules.marks);
     if takes_servers_from_table && table_error.is_none() && !args.json {
-        for rip in removed_servers::find(&table, args.vip, args.port, marks) {
-            out.remark(format_args!(
-                "{rip}: not tested, because tcpcheck has removed it from the table; run 'tcpcheck explain {rip}', or for \
-                 direct routing add --real-server {rip}"
-            ));
-        }
+        name_removed_servers(out, removed_servers::find(&table, args.vip, args.port, marks));
     }
 
     targets::resolve_marks(&mut table, args.vip, marks);
@@ -101,12 +96,7 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
     let host = Kernel::open()?.read()?;
     let (others, own) = targets::others(&host, servers.targets);
     servers.targets = others;
-    for rip in own {
-        out.remark(format_args!(
-            "{rip}: skipped, because this host cannot probe itself; probe from the director, or run here: rs-prep check {}",
-            args.vip
-        ));
-    }
+    name_own_addresses(out, &own, args.vip);
 
     let instances = instances::read(args.config.as_deref(), args.vip);
     let networks = match &args.dev {
@@ -141,6 +131,23 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
         print(out, &survey, &routed, &report)?;
     }
     Ok(if report.well { SUCCESS } else { FAILURE })
+}
+
+fn name_removed_servers(out: &Output, removed: impl IntoIterator<Item = IpAddr>) {
+    for rip in removed {
+        out.remark(format_args!(
+            "{rip}: not tested, because tcpcheck has removed it from the table; run 'tcpcheck explain {rip}', or for \
+             direct routing add --real-server {rip}"
+        ));
+    }
+}
+
+fn name_own_addresses(out: &Output, own: &[IpAddr], vip: IpAddr) {
+    for rip in own {
+        out.remark(format_args!(
+            "{rip}: skipped, because this host cannot probe itself; probe from the director, or run here: rs-prep check {vip}"
+        ));
+    }
 }
 
 /// Combines the survey of the VIP's network with those of the other networks.
