@@ -1,6 +1,6 @@
 //! Compares ipvsctl, invoked as ipvsadm, with ipvsadm itself. Both run the same commands on the same table in
 //! separate network namespaces. Standard output, exit status, emptiness of standard error and the resulting table
-//! must be equal.
+//! must be equal, and a refusal must contain ipvsadm's phrase.
 
 mod ipvsadm {
     pub(crate) mod case_file;

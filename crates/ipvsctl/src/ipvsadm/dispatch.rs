@@ -4,7 +4,7 @@ use lvs_core::ipvs::plan::Op;
 use lvs_core::rule::{self, Command};
 use lvs_core::sys::resolver::System;
 
-use super::{ProgramName, help, list, notify_tcpcheck, restore, save};
+use super::{ProgramName, help, list, notify_tcpcheck, refusal, restore, save};
 use crate::ipvsadm::exit_status::{ExitError, MISSING, REFUSED};
 use crate::ipvsadm::invocation::Invocation;
 use crate::output::print_error;
@@ -93,7 +93,7 @@ pub(super) fn change(s: &mut Invocation, op: Op) -> Result<u8, ExitError> {
             Ok(0)
         }
         Some((_, e)) => {
-            Err(ExitError { status: REFUSED, text: format!("{}: {e}", ops[0]), ends_restore: false })
+            Err(ExitError { status: REFUSED, text: refusal::message(&ops[0], &e), ends_restore: false })
         }
     }
 }

@@ -11,6 +11,7 @@ pub(crate) mod list;
 mod notify_tcpcheck;
 pub(crate) mod option_completion;
 mod program_name;
+mod refusal;
 mod restore;
 mod restore_queue;
 mod save;

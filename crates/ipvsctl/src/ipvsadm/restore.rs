@@ -24,8 +24,8 @@ use nix::sys::signal::Signal;
 use crate::formats::input_limits::whole;
 use crate::ipvsadm::exit_status::{ExitError, REFUSED, USAGE};
 use crate::ipvsadm::invocation::Invocation;
-use crate::ipvsadm::notify_tcpcheck;
 use crate::ipvsadm::restore_queue::RestoreQueue;
+use crate::ipvsadm::{notify_tcpcheck, refusal};
 use crate::output::print_error;
 use crate::rule_tokenizer::{MAX_WORD_BYTES, words_with_c_limits};
 use crate::running_table;
@@ -280,7 +280,7 @@ impl Restore {
             let _ = signals.unblock();
         }
         for (i, e) in &refused {
-            self.failed(s, self.pending.line(*i), &format!("{}: {e}", self.pending.ops().at(*i)));
+            self.failed(s, self.pending.line(*i), &refusal::message(&self.pending.ops().at(*i), e));
         }
         // Bulk changes are not reported, as there may be very many. tcpcheck sees them when it next reads the table, and a
         // new server has no saved drain weight.

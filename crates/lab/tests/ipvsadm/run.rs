@@ -13,6 +13,11 @@ use nix::sched::{CloneFlags, unshare};
 
 use super::case_file::{Case, Line};
 
+/// The exit status of ipvsadm for an invalid value.
+const USAGE_STATUS: i32 = 2;
+/// The beginnings of the other messages of ipvsadm and its scripts that are not refusals.
+const USAGE_PREFIXES: [&str; 5] = ["Try `", "-", "ipvsadm-save:", " ", "grep:"];
+
 /// RTM_NEWLINK with the flag IFF_UP for the interface with index 1: lo.
 const RTM_NEWLINK: u16 = 16;
 const LO_UP: [u8; 16] = [0, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0];
@@ -76,7 +81,22 @@ impl Kernel {
 pub(crate) struct Answer {
     pub(crate) stdout: String,
     pub(crate) status: i32,
-    pub(crate) silent: bool,
+    pub(crate) stderr: String,
+}
+
+impl Answer {
+    /// Returns true if a script that was written for this answer of ipvsadm also understands `ours`.
+    fn is_matched_by(&self, ours: &Self) -> bool {
+        let is_silent = self.stderr.is_empty();
+        (&self.stdout, self.status, is_silent) == (&ours.stdout, ours.status, ours.stderr.is_empty())
+            && self.refusals().all(|phrase| ours.stderr.contains(phrase))
+    }
+
+    /// Returns what ipvsadm has printed about refused commands, as opposed to invalid command lines and input.
+    fn refusals(&self) -> impl Iterator<Item = &str> {
+        let is_usage = |line: &str| USAGE_PREFIXES.iter().any(|prefix| line.starts_with(prefix));
+        self.stderr.lines().filter(move |line| self.status != USAGE_STATUS && !is_usage(line))
+    }
 }
 
 /// ipvsadm or ipvsctl, identified by the directory in which it is installed under ipvsadm's command names.
@@ -108,7 +128,7 @@ impl Side {
         Answer {
             stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
             status: output.status.code().unwrap_or(-1),
-            silent: output.stderr.is_empty(),
+            stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
         }
     }
 }
@@ -119,11 +139,13 @@ pub(crate) fn compare(
     original: &(Vec<Answer>, String),
     ours: &(Vec<Answer>, String),
 ) -> Option<String> {
-    if original == ours {
+    let different: Vec<_> = original.0.iter().zip(&ours.0).filter(|(o, m)| !o.is_matched_by(m)).collect();
+    if different.is_empty() && original.1 == ours.1 {
         return None;
     }
+
     let mut text = case.title.clone();
-    for (o, m) in original.0.iter().zip(&ours.0).filter(|(o, m)| o != m) {
+    for (o, m) in different {
         write!(text, "\n  ipvsadm: {o:?}\n  ours:    {m:?}").expect("writing to a String succeeds");
     }
     if original.1 != ours.1 {

@@ -12,6 +12,7 @@ use crate::ipvsadm::exit_status::{ExitError, MISSING};
 use crate::ipvsadm::invocation::Invocation;
 use crate::ipvsadm::list::reverse_dns::Lookups;
 use crate::ipvsadm::list::traverse::check_format;
+use crate::ipvsadm::refusal::NO_SUCH_SERVICE;
 
 /// Prints the listing that the options select.
 pub(crate) fn run(s: &mut Invocation, list: &List) -> Result<(), ExitError> {
@@ -43,7 +44,12 @@ pub(crate) fn daemon(out: &mut dyn Write, d: &Daemon) -> fmt::Result {
 fn table(s: &mut Invocation, list: &List) -> Result<(), ExitError> {
     let services = match &list.service {
         Some(key) => {
-            let missing = || ExitError::new(MISSING, format!("{key}: no such service (-Ln lists them)"));
+            let missing = || {
+                ExitError::new(
+                    MISSING,
+                    format!("{key}: no such service (-Ln lists them) [{NO_SUCH_SERVICE}]"),
+                )
+            };
             vec![s.client.service(key)?.ok_or_else(missing)?]
         }
         None => services(s)?,
