@@ -6,9 +6,11 @@ use std::net::IpAddr;
 use lab::rng::Rng;
 use lab::{Daemon, Deadline, Host, SECONDS, Signal, pause};
 use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{Protocol, Server, ServiceEntry, ServiceKey, Table};
 use lvs_core::rule;
 use lvs_protocol::running_table::{parse_rules, rule_text};
+use lvs_protocol::tcpcheck::rule_line;
 
 use crate::site::{SERVERS, Site, kernel_table, last_byte};
 
@@ -118,9 +120,30 @@ impl Runbook {
 
     fn on_both(&mut self, program: &str, arguments: &str, input: &str) {
         self.history.push(format!("{program} {arguments}\n{input}").trim_end().into());
-        let expected = self.twin.input(&format!("ipvsadm {arguments}"), input);
         let found = self.site.director.input(&format!("{program} {arguments}"), input);
+
+        let mut for_twin = String::new();
+        let lines = if arguments == "-R" { input } else { arguments };
+        for (number, line) in (1..).zip(lines.lines()) {
+            for_twin += &format!("{line}\n");
+            let is_refused = if arguments == "-R" {
+                found.stderr.contains(&format!("line {number}:"))
+            } else {
+                found.status != 0
+            };
+            // The addition of a server that the director does not list sets its options, which the twin has already.
+            if !is_refused && self.may_add_unlisted_server(line) {
+                for_twin += &format!("{}\n", line.replacen("-a", "-e", 1));
+            }
+        }
+
+        let expected = self.twin.input("ipvsadm -R", &for_twin);
         assert_eq!(found.status, expected.status, "{}\n{found}\n{expected}", self.history.join("\n"));
+    }
+
+    fn may_add_unlisted_server(&self, line: &str) -> bool {
+        let Some(Op::AddServer(_, server, _)) = rule_line(line) else { return false };
+        self.ever_failed.contains(&last_byte(server.addr)) || self.drained.contains(&server.addr)
     }
 
     fn on_director(&mut self, command: &str, input: &str) {

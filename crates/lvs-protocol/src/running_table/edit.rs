@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::load::{Loaded, Ops, Stop};
 use lvs_core::ipvs::op_list::OpList;
 use lvs_core::ipvs::plan::{Op, step};
-use lvs_core::ipvs::table::{Server, ServiceEntry, Table};
+use lvs_core::ipvs::table::{Server, ServiceEntry, ServiceKey, Table};
 use lvs_core::ipvs::{Ipvs, IpvsError};
 use nix::libc::{EEXIST, ENOENT, ESRCH};
 
@@ -21,8 +22,11 @@ pub(super) struct Edit {
 
 impl Edit {
     /// Applies `ops`, with the results that they would have on a host without health checks.
+    ///
+    /// The exception is the addition of a server that the kernel does not list. It succeeds, as a script expects.
     pub(super) fn load(&mut self, kernel: &mut impl Ipvs, ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
         let mut owned: BTreeSet<_> = self.table.services.keys().copied().collect();
+        let mut unlisted = self.unlisted_servers(kernel, ops);
         let mut sent = OpList::default();
         // For each operation, its index in `sent`.
         let mut positions = Vec::with_capacity(ops.count());
@@ -42,7 +46,13 @@ impl Edit {
         let mut errors: BTreeMap<_, _> = refused.into_iter().collect();
         let (mut refused, mut left) = (Vec::new(), Vec::new());
         for (index, position) in positions.into_iter().enumerate() {
-            let op = ops.at(index);
+            let mut op = ops.at(index);
+            if let (None, Op::AddServer(key, endpoint, server)) = (position, &op) {
+                if unlisted.remove(&(*key, *endpoint)) && self.has_server(key, endpoint) {
+                    op = Op::EditServer(*key, *endpoint, *server);
+                }
+            }
+
             let result = match (position, &stopped) {
                 (_, Some((unsent, _))) if position.is_none_or(|at| unsent.binary_search(&at).is_ok()) => {
                     left.push(index);
@@ -63,6 +73,30 @@ impl Edit {
     /// Returns true if `op` concerns a service of the running table.
     pub(super) fn owns(&self, op: &Op) -> bool {
         op.service().is_some_and(|key| self.table.services.contains_key(key))
+    }
+
+    fn has_server(&self, key: &ServiceKey, endpoint: &Endpoint) -> bool {
+        self.table.services.get(key).is_some_and(|entry| entry.servers.contains_key(endpoint))
+    }
+
+    /// Returns the servers that `ops` adds although the running table has them, and that the kernel lacks.
+    fn unlisted_servers(&self, kernel: &mut impl Ipvs, ops: &dyn Ops) -> BTreeSet<(ServiceKey, Endpoint)> {
+        let mut servers = BTreeSet::new();
+        for index in 0..ops.count() {
+            let Op::AddServer(key, endpoint, _) = ops.at(index) else { continue };
+            if self.withheld.contains(&key, endpoint) && self.has_server(&key, &endpoint) {
+                servers.insert((key, endpoint));
+            }
+        }
+        if servers.is_empty() {
+            return servers;
+        }
+
+        let Ok(listed) = kernel.read() else { return BTreeSet::new() };
+        servers.retain(|(key, endpoint)| {
+            listed.services.get(key).is_none_or(|entry| !entry.servers.contains_key(endpoint))
+        });
+        servers
     }
 
     /// Returns the form in which the kernel gets an operation on the running table, if it gets any.
@@ -147,6 +181,22 @@ mod tests {
         let loaded = edit.load(&mut kernel, &ops(&rules), &mut || None);
         assert_eq!(loaded.refused.len(), 1);
         assert_eq!((rule_text(&kernel.table), edit.table), (rules, Table::default()));
+    }
+
+    #[test]
+    fn withheld_server_can_be_added_exactly_if_the_kernel_does_not_list_it() {
+        let (idle, heavy) = (SERVER.replace("-w 1", "-w 0"), SERVER.replace("-w 1", "-w 5"));
+        for (listed, refused, result) in [("", vec![1], &heavy), (idle.as_str(), vec![0, 1], &idle)] {
+            let in_kernel = [SERVICE, listed].concat();
+            let mut kernel = Fake::new(parse_rules(&in_kernel));
+            let mut edit = with_drained_server(&[SERVICE, &idle].concat());
+
+            let loaded = edit.load(&mut kernel, &ops(&[&heavy, SERVER].concat()), &mut || None);
+
+            assert_eq!(loaded.refused.iter().map(|(index, _)| *index).collect::<Vec<_>>(), refused);
+            assert_eq!(rule_text(&edit.table), [SERVICE, result].concat());
+            assert_eq!(rule_text(&kernel.table), in_kernel);
+        }
     }
 
     #[test]

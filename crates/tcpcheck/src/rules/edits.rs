@@ -153,8 +153,16 @@ impl Rules {
 
 /// Returns the edit of the `running` table that a change in the kernel stands for, if any.
 fn as_edit_of(running: &Table, op: &Op, want: &Table, may_be_handover: bool) -> Option<Op> {
-    let Op::EditServer(key, endpoint, server) = *op else { return Some(op.clone()) };
+    let (Op::AddServer(key, endpoint, server) | Op::EditServer(key, endpoint, server)) = *op else {
+        return Some(op.clone());
+    };
     let weight_in = |table: &Table| Some(table.services.get(&key)?.servers.get(&endpoint)?.weight);
+
+    if matches!(op, Op::AddServer(..)) {
+        // The running table has the server already if only its checks or a drain had removed it.
+        let is_known = weight_in(running).is_some();
+        return Some(if is_known { Op::EditServer(key, endpoint, server) } else { op.clone() });
+    }
     if weight_in(want) == Some(server.weight) {
         // Only other settings have changed. The weight in the kernel may be that of a drain or a slow start.
         return Some(Op::EditServer(key, endpoint, Server { weight: weight_in(running)?, ..server }));
