@@ -132,6 +132,7 @@ impl Daemon {
             self.monitor.replace_manual_edits(*server);
         }
         self.monitor.set_drains(request.drains.clone(), now);
+        self.adopt_edits_before_write(None, now);
         self.apply_changes(now);
         self.publish_checksums(now);
         Ok(request.response(&self.monitor))

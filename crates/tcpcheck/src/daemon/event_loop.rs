@@ -275,6 +275,7 @@ impl Daemon {
     fn handle_timers(&mut self, now: Time) {
         self.monitor.tick(now);
         if self.changes_due().is_some_and(|due| due <= now) {
+            self.adopt_edits_before_write(None, now);
             self.apply_changes(now);
         }
         if self.local_vips.as_mut().is_some_and(|local_vips| local_vips.tick(now)) {

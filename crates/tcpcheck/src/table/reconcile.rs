@@ -144,6 +144,13 @@ impl<I: Ipvs> Reconciler<I> {
         Ok((done, refused))
     }
 
+    /// Returns the edits that other programs have made in the services of `found` since the last read or write.
+    pub(crate) fn outside_edits(&self, found: &Table) -> Vec<Op> {
+        let mut edits = detect::changes(&self.mirror, found, &self.mirror, self.server_edits);
+        edits.retain(|op| op.service().is_some_and(|key| !self.cleared.contains(key)));
+        edits
+    }
+
     fn became_ipip(&self, op: &Op) -> bool {
         let (Op::AddServer(key, endpoint, _) | Op::EditServer(key, endpoint, _)) = op else { return false };
         let now = self.mirror.services.get(key).and_then(|entry| entry.servers.get(endpoint));

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use lvs_core::ipvs::plan::{Op, Timeouts};
 use lvs_core::ipvs::proc_ip_vs;
-use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_core::ipvs::table::{ServiceEntry, ServiceKey, Table};
 use lvs_core::rate_limit::RateLimiter;
 use lvs_core::runtime::ownership::service_owner::ServiceOwner;
 use lvs_core::sys::file;
@@ -191,6 +191,29 @@ impl KernelTable {
         }
     }
 
+    /// Reads these services, and returns the edits that other programs have made in them. As in a resync, the changes
+    /// of a competing program are no edits.
+    pub(crate) fn outside_edits<'k>(&mut self, keys: impl Iterator<Item = &'k ServiceKey>) -> Vec<Op> {
+        let mut found = Table::default();
+        for key in keys {
+            // The next resync reports a table that cannot be read.
+            if let Some(entry) = read_service(&mut self.writer().client, key) {
+                found.services.insert(*key, entry);
+            }
+        }
+        if found.services.is_empty() {
+            return Vec::new();
+        }
+
+        let edits = self.reconciler.outside_edits(&found);
+        if edits.is_empty() || competitors().is_some() { Vec::new() } else { edits }
+    }
+
+    /// Returns the kernel's table as of the last read or write.
+    pub(crate) fn contents(&mut self) -> &Table {
+        self.reconciler.parts().1
+    }
+
     /// Returns true if the last resync found a weight of 0, which only the next one adopts.
     pub(crate) fn is_decision_deferred(&self) -> bool {
         self.reconciler.is_decision_deferred()
@@ -246,6 +269,13 @@ impl KernelTable {
             }
         }
     }
+}
+
+fn read_service(client: &mut Client, key: &ServiceKey) -> Option<ServiceEntry> {
+    let service = client.service(key).ok()??.service;
+    let mut servers = Vec::new();
+    client.servers(key, |found| servers.push((found.endpoint, found.server))).ok()?;
+    Some(ServiceEntry { service, servers: servers.into_iter().collect() })
 }
 
 /// Returns a hash of the table's /proc listing, ignoring connection counts.

@@ -46,6 +46,7 @@ impl Daemon {
         if self.rules.as_ref().is_some_and(|rules| rules.running().has_unsaved_edits()) {
             self.start_file_comparison(now);
         }
+        self.adopt_edits_before_write(Some(&access), now);
         self.apply_changes(now);
         self.resync(now);
         let Some(rules) = &mut self.rules else { return };
@@ -68,6 +69,29 @@ impl Daemon {
             && !host_allows_dual_role(self.config())
         {
             self.resync_under_lock(now);
+        }
+    }
+
+    /// Adopts the edits of other programs in the services that are about to be written. The write could overwrite them,
+    /// and no resync would then see them. `access` is the lock, if the caller holds it.
+    pub(in crate::daemon) fn adopt_edits_before_write(&mut self, access: Option<&Access>, now: Time) {
+        let (Some(rules), Some(kernel)) = (&mut self.rules, &mut self.table) else { return };
+        if self.monitor.changing_keys().next().is_none() || !rules.accepts_outside_edits() {
+            return;
+        }
+        let edits = kernel.outside_edits(self.monitor.changing_keys());
+        if edits.is_empty() {
+            return;
+        }
+
+        // If ipvsctl holds the lock, the edits may be its own.
+        let own_access = if access.is_none() { rules.try_lock(now).ok() } else { None };
+        let Some(access) = access.or(own_access.as_ref()) else { return };
+
+        let may_be_handover = host_allows_dual_role(self.monitor.config());
+        rules.adopt_outside_edits(&edits, kernel.contents(), may_be_handover);
+        if let Some(parsed) = rules.finish_resync(access, now) {
+            self.apply_edited_table(parsed, now);
         }
     }
 

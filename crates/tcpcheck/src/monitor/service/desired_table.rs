@@ -16,6 +16,11 @@ impl Monitor {
         self.services.has_marked() || !self.gone.is_empty() || !self.events.is_empty()
     }
 
+    /// Iterates over the services that the next [`Self::settle`] will return.
+    pub(crate) fn changing_keys(&self) -> impl Iterator<Item = &ServiceKey> {
+        self.services.marked().flat_map(MonitoredService::keys)
+    }
+
     /// Updates the quorum and the capacity of the virtual servers that changed. Returns their desired services and
     /// the services to remove, or `None` if nothing changed.
     pub(crate) fn settle(&mut self) -> Option<(Table, BTreeSet<ServiceKey>)> {

@@ -60,6 +60,10 @@ impl Services {
         !self.dirty.is_empty()
     }
 
+    pub(super) fn marked(&self) -> impl Iterator<Item = &MonitoredService> {
+        self.dirty.iter().map(|vs| &self[*vs])
+    }
+
     /// Clears the mark of the first marked virtual server, and returns it so that the caller can settle it.
     pub(super) fn next_marked(&mut self) -> Option<&mut MonitoredService> {
         Some(&mut self.all[self.dirty.pop_first()? as usize])
