@@ -30,6 +30,8 @@ pub(crate) struct Options {
     pub quiescent: bool,
     /// How long a failed server stays in the table with weight 0.
     pub reset_after: Option<Duration>,
+    /// True if a failed server whose own weight is 0 stays in the table beyond that time, so that ipvsadm can edit it.
+    pub parks_idle_servers: bool,
     /// True if passed attempts close their connections with RST.
     pub reset: bool,
     /// Which address of a real server is checked.
@@ -72,6 +74,7 @@ impl Options {
             via,
             jitter_percent: _,
             keeps_last_server: _,
+            parks_idle_servers: _,
             reset: _,
             may_ignore_probes: _,
             own_addresses: _,
@@ -139,6 +142,7 @@ impl Default for Options {
             fail_open: FailOpen::Unavailable,
             quiescent: false,
             reset_after: None,
+            parks_idle_servers: false,
             reset: false,
             via: Via::Rip,
             may_ignore_probes: false,

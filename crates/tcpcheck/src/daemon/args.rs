@@ -235,6 +235,7 @@ impl WatchArgs {
             fail_open: self.fail_open(),
             quiescent: self.checks.quiescent,
             reset_after: self.reset_after,
+            parks_idle_servers: self.rules.is_some() && self.announce.is_none(),
             reset: self.close == Close::Rst,
             via: self.checks.via,
             may_ignore_probes: self.rules.is_some(),

@@ -31,9 +31,11 @@ impl Daemon {
             return;
         }
 
-        let unhealthy = self.monitor.unhealthy_sticky_servers();
+        let unhealthy = self.monitor.unhealthy_servers();
         let stranding = table.update_sysctls(&unhealthy, now);
-        self.monitor.end_grace_periods(&stranding);
+        if !stranding.is_empty() {
+            self.monitor.end_grace_periods(&stranding, table.writer().sysctls.can_flush(), now);
+        }
 
         // While the sysctl is on, weak evidence no longer justifies weight 0.
         if !unhealthy.suspected.is_empty() {

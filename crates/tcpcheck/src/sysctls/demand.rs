@@ -11,13 +11,15 @@ use lvs_core::ipvs::table::ServiceKey;
 /// A real server in one IPVS service.
 pub(crate) type Entry = (ServiceKey, Endpoint);
 
-/// The servers of persistent services to which this daemon gives weight 0 because of their health.
+/// The servers to which this daemon gives weight 0 because of their health.
 #[derive(Debug, Default)]
 pub(crate) struct UnhealthyServers {
-    /// Those that are down, and whose returning clients must get another server.
+    /// Those of persistent services that are down, and whose returning clients must get another server.
     pub failed: BTreeSet<Entry>,
-    /// Those that only passive failure detection has reported.
+    /// Those of persistent services that only passive failure detection has reported.
     pub suspected: BTreeSet<Entry>,
+    /// Those that stay in the table although their time is over, provided that no client depends on them.
+    pub parked: BTreeSet<Entry>,
 }
 
 /// The kernel's counters of a server with weight 0.
@@ -26,6 +28,7 @@ pub(super) struct IdleServer {
     pub entry: Entry,
     /// True if it has entries in the connection table, even of closed connections.
     pub has_connections: bool,
+    pub has_open_connections: bool,
     pub has_templates: bool,
 }
 
@@ -44,7 +47,7 @@ pub(super) enum TemplateSysctl {
 pub(super) struct Demand {
     pub expire_nodest_conn: bool,
     pub expire_quiescent_template: bool,
-    /// The failed servers that must be removed now, because nothing else can move their sticky clients.
+    /// The failed servers that must be removed now, because nothing else can move their clients.
     pub stranding: BTreeSet<Entry>,
 }
 
@@ -59,8 +62,15 @@ pub(super) fn decide(
     let expire_nodest_conn = has_orphans || idle.iter().any(|server| server.has_connections);
 
     let (mut must_move, mut must_stay) = (BTreeSet::new(), false);
-    for server in idle.iter().filter(|server| server.has_templates) {
-        if unhealthy.failed.contains(&server.entry) {
+    let mut stranding = BTreeSet::new();
+    for server in idle {
+        if unhealthy.parked.contains(&server.entry) {
+            if server.has_open_connections || server.has_templates {
+                stranding.insert(server.entry);
+            }
+        } else if !server.has_templates {
+            continue;
+        } else if unhealthy.failed.contains(&server.entry) {
             must_move.insert(server.entry);
         } else if !unhealthy.suspected.contains(&server.entry) {
             must_stay = true;
@@ -72,11 +82,11 @@ pub(super) fn decide(
         TemplateSysctl::KeptOn => true,
         TemplateSysctl::ReadOnly => false,
     };
-    if may_be_on {
-        Demand { expire_nodest_conn, expire_quiescent_template: !must_move.is_empty(), ..Demand::default() }
-    } else {
-        Demand { expire_nodest_conn, expire_quiescent_template: false, stranding: must_move }
+    let expire_quiescent_template = may_be_on && !must_move.is_empty();
+    if !may_be_on {
+        stranding.extend(must_move);
     }
+    Demand { expire_nodest_conn, expire_quiescent_template, stranding }
 }
 
 #[cfg(test)]
@@ -87,13 +97,19 @@ mod tests {
     const FAILED: u8 = 1;
     const SUSPECTED: u8 = 2;
     const DRAINED: u8 = 3;
+    const PARKED: u8 = 4;
 
     fn entry(server: u8) -> Entry {
         (ServiceKey::tcp([10, 0, 0, 100], 80), Endpoint::new([10, 0, 0, server], 80))
     }
 
     fn unused(server: u8) -> IdleServer {
-        IdleServer { entry: entry(server), has_connections: false, has_templates: false }
+        IdleServer {
+            entry: entry(server),
+            has_connections: false,
+            has_open_connections: false,
+            has_templates: false,
+        }
     }
 
     fn busy(server: u8) -> IdleServer {
@@ -106,11 +122,15 @@ mod tests {
 
     #[test]
     fn each_sysctl_is_on_only_while_a_client_needs_it() {
-        let unhealthy =
-            UnhealthyServers { failed: [entry(FAILED)].into(), suspected: [entry(SUSPECTED)].into() };
+        let unhealthy = UnhealthyServers {
+            failed: [entry(FAILED)].into(),
+            suspected: [entry(SUSPECTED)].into(),
+            parked: [entry(PARKED)].into(),
+        };
         let nothing = Demand::default;
         let expires = || Demand { expire_nodest_conn: true, ..nothing() };
         let moves = || Demand { expire_quiescent_template: true, ..nothing() };
+        let resets = || Demand { stranding: [entry(PARKED)].into(), ..nothing() };
         let removes = || Demand { stranding: [entry(FAILED)].into(), ..nothing() };
 
         for (idle, has_orphans, template, expected) in [
@@ -128,6 +148,9 @@ mod tests {
             (vec![sticky(FAILED), sticky(DRAINED)], false, KeptOn, moves()),
             (vec![sticky(FAILED)], false, ReadOnly, removes()),
             (vec![unused(FAILED), sticky(DRAINED)], false, ReadOnly, nothing()),
+            (vec![busy(PARKED)], false, Switchable, expires()),
+            (vec![IdleServer { has_open_connections: true, ..unused(PARKED) }], false, Switchable, resets()),
+            (vec![sticky(PARKED)], false, Switchable, resets()),
         ] {
             let demand = decide(&idle, &unhealthy, has_orphans, template);
             assert_eq!(demand, expected, "{idle:?}, {has_orphans}, {template:?}");

@@ -9,3 +9,5 @@ mod orphans;
 mod pause;
 pub(crate) mod reset_after;
 pub(crate) mod roll;
+
+pub(crate) use orphans::FLUSH_TIME;

@@ -102,6 +102,11 @@ impl ResetSysctls {
         Some(self.due?.max(self.earliest_update))
     }
 
+    /// Returns true if the removal of a server ends its connections at once.
+    pub(crate) fn can_flush(&self) -> bool {
+        self.flushes && !self.nodest.is_unavailable()
+    }
+
     /// Records that the table or the health of a server may have changed.
     pub(crate) fn request_update(&mut self, now: Time) {
         self.due = Some(now);
@@ -206,6 +211,7 @@ fn read_idle_servers(client: &mut Client, table: &Table) -> Vec<IdleServer> {
                 idle.push(IdleServer {
                     entry: (*key, found.endpoint),
                     has_connections: found.active > 0 || found.inactive > 0,
+                    has_open_connections: found.active > 0,
                     has_templates: found.persistent > 0,
                 });
             }

@@ -9,7 +9,6 @@ use super::host_state::HostState;
 use crate::config::entry_endpoint;
 use crate::config::zero_weight::{Cause, StickyClients, ZeroWeight};
 use crate::monitor::service::manual_edits::edit::zero_weight;
-use crate::monitor::service::reset_timers::GracePeriod;
 use crate::monitor::{Monitor, MonitoredService};
 
 /// The entry of a real server in one service.
@@ -104,7 +103,7 @@ fn decide_service(
             weight: entry.servers.get(&endpoint).map(|wanted| wanted.weight),
             has_failed: !server.counts_as_up(),
             is_removed: server.health().removed,
-            is_overdue: monitor.resets_connections() && server.grace_period() == GracePeriod::Over,
+            is_overdue: monitor.resets_connections() && server.grace_period().has_run_out(),
             in_roll: if is_rolled { host.kernel_entry(key, endpoint) } else { None },
         };
 

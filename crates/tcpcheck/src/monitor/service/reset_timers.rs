@@ -16,6 +16,7 @@ use crate::config::zero_weight::{Cause, StickyClients, ZeroWeight};
 use crate::drain::drain_list::DrainList;
 use crate::monitor::event::seconds;
 use crate::monitor::{Monitor, MonitoredService};
+use crate::sysctls::FLUSH_TIME;
 use crate::sysctls::demand::{Entry, UnhealthyServers};
 
 /// The time in which a failed server has weight 0 and keeps its connections.
@@ -24,6 +25,13 @@ pub(crate) enum GracePeriod {
     /// No timer runs: the server is up, kept or finishing its requests, or the option is off.
     Unused,
     RunningSince(Time),
+    /// The time is over, but the server's own weight is 0. It stays listed, so that the script which has set that
+    /// weight can still edit it.
+    Parked {
+        was_reset: bool,
+    },
+    /// A parked server is out of the table for a moment, which ends its connections.
+    ResettingSince(Time),
     /// Under `--reset-after`, the server stays out of the table until it is up or kept.
     Over,
 }
@@ -34,6 +42,8 @@ enum OnFailure {
     /// Weight 0 would strand its clients.
     Remove,
     StartTimer,
+    /// The timer ends in [`GracePeriod::Parked`].
+    Park,
     /// The server is drained, and may have closed its listener in order to finish its requests.
     LetFinish,
 }
@@ -72,11 +82,28 @@ impl GracePeriod {
         let Some(limit) = limit else { return Self::Unused };
         let since = match self {
             Self::Over => return Self::Over,
+            Self::ResettingSince(since) if now.since(since) < FLUSH_TIME => return self,
             _ if on_failure == OnFailure::LetFinish => return Self::Unused,
-            Self::Unused => now,
+            Self::Parked { .. } if on_failure == OnFailure::Park => return self,
+            Self::ResettingSince(_) if on_failure == OnFailure::Park => {
+                return Self::Parked { was_reset: true };
+            }
+            Self::Unused | Self::Parked { .. } | Self::ResettingSince(_) => now,
             Self::RunningSince(since) => since,
         };
-        if now.since(since) < limit { Self::RunningSince(since) } else { Self::Over }
+
+        if now.since(since) < limit {
+            Self::RunningSince(since)
+        } else if on_failure == OnFailure::Park {
+            Self::Parked { was_reset: false }
+        } else {
+            Self::Over
+        }
+    }
+
+    /// Returns true if the server must not be in the table.
+    pub(crate) fn has_run_out(self) -> bool {
+        matches!(self, Self::Over | Self::ResettingSince(_))
     }
 }
 
@@ -111,13 +138,22 @@ impl ResetTimers {
 
         for rs in 0..service.config().real_servers.len() as u32 {
             let (config, server) = (&service.config().real_servers[rs as usize], service.server(rs));
-            let on_failure = OnFailure::of(config, service.config().persistence.is_some(), quiesces, drains);
+            let on_failure =
+                match OnFailure::of(config, service.config().persistence.is_some(), quiesces, drains) {
+                    OnFailure::StartTimer if options.parks_idle_servers && *config.weight == 0 => {
+                        OnFailure::Park
+                    }
+                    other => other,
+                };
             let period =
                 server.grace_period().next(server.health(), on_failure, options.reset_after, self.now);
 
             match (server.grace_period(), period, options.reset_after) {
                 (_, GracePeriod::RunningSince(since), Some(limit)) => {
                     self.schedule(service.index(), since + limit);
+                }
+                (_, GracePeriod::ResettingSince(since), _) => {
+                    self.schedule(service.index(), since + FLUSH_TIME)
                 }
                 (GracePeriod::RunningSince(since), GracePeriod::Over, Some(_)) => self.notes.push(format!(
                     "{}: resetting the connections of {}, which has had weight 0 for {}",
@@ -165,23 +201,27 @@ impl Monitor {
         }
     }
 
-    /// Returns the servers of persistent services that have weight 0 because of their health.
+    /// Returns the servers on whose health the sysctls depend.
     ///
-    /// A failed server with `inhibit_on_failure` is not among them, because that keyword asks that its clients stay.
-    pub(crate) fn unhealthy_sticky_servers(&self) -> UnhealthyServers {
+    /// A sticky server with `inhibit_on_failure` does not count as failed, because that keyword asks that its clients stay.
+    pub(crate) fn unhealthy_servers(&self) -> UnhealthyServers {
         let mut unhealthy = UnhealthyServers::default();
-        if self.sticky_clients_after_failure() == StickyClients::Stay {
+        if !self.resets_connections() {
             return unhealthy;
         }
 
-        for service in self.services().iter().filter(|service| service.config().persistence.is_some()) {
+        let moves_clients = self.sticky_clients_after_failure() == StickyClients::Move;
+        for service in self.services() {
+            let is_sticky = moves_clients && service.config().persistence.is_some();
             for (_, config, server) in service.servers() {
                 let entries = service.keys().iter().map(|key| (*key, entry_endpoint(config, key)));
                 if server.counts_as_up() {
-                    if server.health().suspected {
+                    if is_sticky && server.health().suspected {
                         unhealthy.suspected.extend(entries);
                     }
-                } else if server.grace_period() != GracePeriod::Over && !*config.inhibit_on_failure {
+                } else if matches!(server.grace_period(), GracePeriod::Parked { .. }) {
+                    unhealthy.parked.extend(entries);
+                } else if is_sticky && !server.grace_period().has_run_out() && !*config.inhibit_on_failure {
                     unhealthy.failed.extend(entries);
                 }
             }
@@ -189,23 +229,31 @@ impl Monitor {
         unhealthy
     }
 
-    /// Removes these failed servers without waiting any longer.
-    pub(crate) fn end_grace_periods(&mut self, entries: &BTreeSet<Entry>) {
-        if entries.is_empty() {
-            return;
-        }
-
+    /// Removes these failed servers without waiting any longer. With `is_flushed`, that ends their connections at once,
+    /// so a server whose own weight is 0 can return to the table.
+    pub(crate) fn end_grace_periods(&mut self, entries: &BTreeSet<Entry>, is_flushed: bool, now: Time) {
         for (id, vs, config) in servers(&self.config) {
-            let keys = self.services[id.vs].keys();
+            let (keys, server) = (self.services[id.vs].keys(), self.services[id.vs].server(id.rs));
             let is_selected = keys.iter().any(|key| entries.contains(&(*key, entry_endpoint(config, key))));
-            if is_selected && !self.services[id.vs].server(id.rs).counts_as_up() {
-                self.services.edit_server(id).set_grace_period(GracePeriod::Over);
-                self.reset_timers.notes.push(format!(
-                    "{}: resetting the connections of {}, because nothing else can move only its sticky clients",
-                    name(vs),
-                    *config.endpoint
-                ));
+            if !is_selected || server.counts_as_up() {
+                continue;
             }
+
+            let before = server.grace_period();
+            let reason = match before {
+                GracePeriod::Parked { .. } => "which is still down",
+                _ => "because nothing else can move only its sticky clients",
+            };
+            let note = format!("{}: resetting the connections of {}, {reason}", name(vs), *config.endpoint);
+            self.reset_timers.notes.push(note);
+
+            // A backup may keep receiving entries for the server, so it returns only once.
+            let returns = is_flushed
+                && self.options.parks_idle_servers
+                && *config.weight == 0
+                && before != GracePeriod::Parked { was_reset: true };
+            let period = if returns { GracePeriod::ResettingSince(now) } else { GracePeriod::Over };
+            self.services.edit_server(id).set_grace_period(period);
         }
     }
 

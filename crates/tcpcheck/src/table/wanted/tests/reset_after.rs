@@ -100,15 +100,34 @@ fn timer_runs_for_an_evacuated_or_sticky_server_but_not_in_a_roll() {
 #[test]
 fn sticky_server_leaves_early_if_its_clients_cannot_be_moved() {
     let mut director = after_failure(STICKY, reset_after(30));
-    let failed = director.monitor.unhealthy_sticky_servers().failed;
+    let failed = director.monitor.unhealthy_servers().failed;
     assert_eq!(failed.len(), 1);
 
-    director.monitor.end_grace_periods(&failed);
+    director.monitor.end_grace_periods(&failed, true, director.now);
     assert_eq!(weights_after(&mut director, 1), REMOVED);
-    assert!(director.monitor.unhealthy_sticky_servers().failed.is_empty());
+    assert!(director.monitor.unhealthy_servers().failed.is_empty());
 
     let inhibited = after_failure(&format!("{STICKY}\ninhibit_on_failure"), reset_after(30));
-    assert!(inhibited.monitor.unhealthy_sticky_servers().failed.is_empty());
+    assert!(inhibited.monitor.unhealthy_servers().failed.is_empty());
+}
+
+#[test]
+fn server_with_its_own_weight_0_stays_listed_and_returns_once_after_a_reset() {
+    let text = three_servers("").replacen("weight 10", "weight 0", 1);
+    for is_flushed in [true, false] {
+        let options = Options { parks_idle_servers: true, ..reset_after(30) };
+        let mut director = Director::start(&text, options, Mode::Alone);
+        director.play(refusal(), None);
+        assert_eq!(weights_after(&mut director, 60), IDLE);
+
+        let parked = director.monitor.unhealthy_servers().parked;
+        for returns in [is_flushed, false] {
+            director.monitor.end_grace_periods(&parked, is_flushed, director.now);
+            assert_eq!(weights_after(&mut director, 2), REMOVED);
+            assert_eq!(weights_after(&mut director, 1), if returns { IDLE } else { REMOVED });
+        }
+        assert_eq!(director.monitor.deadline(), None);
+    }
 }
 
 #[test]
