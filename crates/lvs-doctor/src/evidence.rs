@@ -170,6 +170,8 @@ pub(crate) struct Configuration {
     /// True if `file` has a saved table, with or without `--rules`.
     pub is_table: bool,
     pub has_unsaved_changes: bool,
+    /// The real servers that an unsaved change has given weight 0.
+    pub unsaved_zero_weights: Vec<(ServiceKey, Endpoint)>,
     /// True if the rules file is missing or has no rules.
     pub has_no_saved_rules: bool,
     /// The checksum of the table in the rules file.

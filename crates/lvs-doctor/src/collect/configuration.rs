@@ -6,6 +6,8 @@ use anyhow::{Result, bail};
 use lvs_core::conf::model::CheckKind;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Env, NoFiles, Parsed, parse};
+use lvs_core::ipvs::plan::Op;
+use lvs_core::ipvs::table::Server;
 use lvs_core::rule::NoNames;
 use lvs_core::runtime::config;
 use lvs_core::runtime::scripts::job::{ScriptError, ScriptPolicy};
@@ -68,6 +70,11 @@ fn use_running_table(config: &mut Configuration, mut running: RunningTable) {
     config.saved_table = in_file.as_ref().map(|table| running.checksum_of_file(table));
     config.has_no_saved_rules = is_missing(file) || in_file.is_some_and(|table| table.services.is_empty());
     config.has_unsaved_changes = running.has_unsaved_edits();
+    for edit in running.unsaved_edits() {
+        if let Op::EditServer(service, server, Server { weight: 0, .. }) = edit {
+            config.unsaved_zero_weights.push((service, server));
+        }
+    }
     config.model = Observed::Seen(TableFile::parse(file, running.rules(), &NoNames).into_config(file).config);
 }
 

@@ -96,7 +96,7 @@ codes! {
     UnknownKeyword, MisplacedKeyword, MissingBlock, UnexpectedBrace, NoUnicastPeer, UnknownScheduler,
     ShellSyntax, UnquotedCommand, UnknownName, UntrackedScript, WeightInGroup, UnknownOption, WrittenTwice,
     BadNumber, OutOfRange, WeightNoFailover, NopreemptDiffers, Redirected, ArpRules, VipStranger, VipOnly,
-    SloppyTcp = "sloppy_tcp", Drained, UnsavedChanges, Failover, Replica, Persistence, NotChecked, NotTested,
+    SloppyTcp = "sloppy_tcp", Drained, UnsavedChanges, ZeroWeight, Failover, Replica, Persistence, NotChecked, NotTested,
     NoMulticast, NotEnabled, KeepalivedEnabled, OptionsChanged, VipOnOtherInterface, AuthHmac, OldKernel
         => UNSPECIFIC_EFFECT;
 }

@@ -19,6 +19,12 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
         let cause = format!("the table has changes that are not in {file}, so a reboot loses them");
         found.add(Note, Code::UnsavedChanges, file, &cause, &fixes::reconcile_rules(evidence));
     }
+    for (service, server) in &evidence.config.unsaved_zero_weights {
+        let file = &evidence.config.file;
+        let cause = format!("{server} gets no clients of {service}: a command has set its weight to 0");
+        let fix = format!("ipvsctl diff {}  # shows the command that restores its weight", word(file));
+        found.add(Note, Code::ZeroWeight, &server.to_string(), &cause, &fix);
+    }
     for unused in evidence.daemons.checks.get().iter().flat_map(|status| &status.unused_checks) {
         let fix = fixes::edit_options(evidence, Daemon::Tcpcheck, &unused.remedy());
         found.add(Warning, Code::CheckWithoutService, &unused.check, &unused.cause(), &fix);
