@@ -9,7 +9,7 @@ use lvs_core::ipvs::{Ipvs, IpvsError};
 use lvs_core::rule::NoNames;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::resolver::System;
-use lvs_protocol::running_table::{Editor, Store};
+use lvs_protocol::running_table::{EditScope, Editor, Store};
 
 use super::kept_server::last_server_warning;
 use super::stopped_daemon::warn_if_withheld;
@@ -19,12 +19,12 @@ use crate::output::print_error;
 
 /// Applies `ops` to the kernel's table and to the running table.
 pub(crate) fn load(kernel: &mut Client, ops: &dyn Ops) -> Loaded {
-    load_through(open_editor(), kernel, ops)
+    load_through(open_scope(EditScope::of(ops)), kernel, ops)
 }
 
 /// Like [`load`], for a single change. Warns if it takes out the server that tcpcheck keeps as the last one.
 pub(crate) fn load_with_warning(kernel: &mut Client, ops: &[Op; 1]) -> Loaded {
-    let editor = open_editor();
+    let editor = open_scope(EditScope::of(ops));
     let warning = editor.as_ref().and_then(|editor| last_server_warning(editor, &ops[0]));
     let loaded = load_through(editor, kernel, ops);
     if let Some(warning) = warning.filter(|_| loaded.refused.is_empty()) {
@@ -46,7 +46,11 @@ fn load_through(editor: Option<Editor>, kernel: &mut Client, ops: &dyn Ops) -> L
 
 /// Waits for other edits to finish. Returns `None` if there is no running table that can be edited.
 pub(crate) fn open_editor() -> Option<Editor> {
-    let mut editor = or_warn(open())?;
+    open_scope(EditScope::Table)
+}
+
+fn open_scope(scope: EditScope) -> Option<Editor> {
+    let mut editor = or_warn(open(scope))?;
     or_warn(editor.read_withheld());
     Some(editor)
 }
@@ -58,15 +62,15 @@ pub(crate) fn detect_save() {
         return;
     }
     // The editor detects the save again under the lock. After a failure, the daemon and the next edit do.
-    let Ok(Some(mut editor)) = open() else { return };
+    let Ok(Some(mut editor)) = open(EditScope::Table) else { return };
     if let Ok(running) = editor.commit(&System) {
         request_sync(running);
     }
 }
 
-fn open() -> io::Result<Option<Editor>> {
+fn open(scope: EditScope) -> io::Result<Option<Editor>> {
     match Store::existing()? {
-        Some(store) => Editor::open(store, request_sync),
+        Some(store) => Editor::open(store, scope, request_sync),
         None => Ok(None),
     }
 }

@@ -20,11 +20,7 @@ pub(super) fn last_server_warning(editor: &Editor, op: &Op) -> Option<String> {
         _ => return None,
     };
     // This rules out most edits without a request to the daemon.
-    let mut others =
-        editor.table().services.get(&service)?.servers.iter().filter(|(other, _)| **other != server);
-    let has_other_server =
-        others.any(|(other, entry)| entry.weight > 0 && !editor.withholds(&service, *other));
-    if has_other_server || !is_kept_alone(service, server) {
+    if !editor.owns(op) || editor.has_other_server(service, server) || !is_kept_alone(service, server) {
         return None;
     }
     Some(format!(

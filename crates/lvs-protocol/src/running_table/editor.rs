@@ -11,13 +11,39 @@ use lvs_core::rule::Names;
 
 use super::edit::Edit;
 use super::store::Turn;
-use super::{Access, RunningTable, Store, Withheld, WriteError};
+use super::{Access, RunningTable, Store, WriteError, rule_lines};
+
+/// The part of the running table that an [`Editor`] can change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EditScope {
+    /// All services and servers.
+    Table,
+    /// One real server. The rest of the table is not parsed, so that a script's loop over all servers stays fast.
+    Server(ServiceKey, Endpoint),
+}
+
+impl EditScope {
+    /// Returns the smallest scope for these operations.
+    pub fn of(ops: &dyn Ops) -> Self {
+        if ops.count() != 1 {
+            return Self::Table;
+        }
+
+        match ops.at(0) {
+            Op::AddServer(service, server, _)
+            | Op::EditServer(service, server, _)
+            | Op::DelServer(service, server) => Self::Server(service, server),
+            _ => Self::Table,
+        }
+    }
+}
 
 /// Exclusive access to a running table. It behaves like the table of a kernel on which no server has failed.
 pub struct Editor {
     store: Store,
     /// The table as it was before the changes in `edit`.
     running: RunningTable,
+    scope: EditScope,
     edit: Edit,
     /// True once another process has stored rules that `edit` is not based on.
     is_superseded: bool,
@@ -30,14 +56,22 @@ impl Editor {
     ///
     /// `request_sync` is called just before the table is locked, so that the daemon can first enter the edits of other
     /// programs.
-    pub fn open(mut store: Store, request_sync: impl FnOnce(&RunningTable)) -> io::Result<Option<Self>> {
-        let Some(running) = store.read()?.filter(|running| running.is_editable) else { return Ok(None) };
+    pub fn open(
+        mut store: Store,
+        scope: EditScope,
+        request_sync: impl FnOnce(&RunningTable),
+    ) -> io::Result<Option<Self>> {
+        let Some(mut running) = store.read()?.filter(|running| running.is_editable) else { return Ok(None) };
         let turn = store.wait_for_turn()?;
         request_sync(&running);
         let access = store.lock()?;
-        let Some(running) = store.read()? else { return Ok(None) };
-        let edit = running.begin_edit(Withheld::default());
-        Ok(Some(Self { store, running, edit, is_superseded: false, access, _turn: turn }))
+        if store.is_outdated() || !store.has_table() {
+            let Some(current) = store.read()? else { return Ok(None) };
+            running = current;
+        }
+
+        let edit = running.begin_edit(scope);
+        Ok(Some(Self { store, running, scope, edit, is_superseded: false, access, _turn: turn }))
     }
 
     /// Reads the servers to which the following edits give no clients.
@@ -46,7 +80,7 @@ impl Editor {
         Ok(())
     }
 
-    /// Returns the services and their servers, with the edits so far.
+    /// Returns the services and servers of the scope, with the edits so far.
     pub fn table(&self) -> &Table {
         &self.edit.table
     }
@@ -61,6 +95,13 @@ impl Editor {
         let entry = self.edit.table.services.get(service);
         entry.is_some_and(|entry| entry.servers.contains_key(&server))
             && self.edit.withheld.contains(service, server)
+    }
+
+    /// Returns true if another server of the service got new clients before the edits, even one outside the scope.
+    pub fn has_other_server(&self, service: ServiceKey, server: Endpoint) -> bool {
+        rule_lines::servers(self.running.rules(), service).any(|(other, settings)| {
+            other != server && settings.weight > 0 && !self.edit.withheld.contains(&service, other)
+        })
     }
 
     /// Returns the absolute path of the rules file.
@@ -81,22 +122,26 @@ impl Editor {
     /// Stores the edits so far, and returns the stored table. Fails if the daemon has loaded other rules while this process
     /// was suspended. `names` resolves the names in the rules file.
     pub fn commit(&mut self, names: &dyn Names) -> Result<&RunningTable, WriteError> {
-        let mut edited = self.running.clone();
         if self.store.is_outdated() {
             // The daemon's record has its new file, socket and saved rules, which must not be overwritten.
             match self.store.read()? {
-                Some(current) if current.is_editable && current.rules() == edited.rules() => edited = current,
+                Some(current) if current.is_editable && current.rules() == self.running.rules() => {
+                    self.running = current;
+                }
                 _ => self.is_superseded = true,
             }
         }
         if self.is_superseded {
             return Err(WriteError::Replaced);
         }
+
         // After the edit, the rules file would no longer be recognized as a save.
-        edited.detect_save(names);
-        edited.finish_edit(&self.edit);
-        self.store.write(&edited, &self.access)?;
-        self.running = edited;
+        if self.scope == EditScope::Table || !self.store.is_newer_than(&self.running.file) {
+            self.running.detect_save(names);
+        }
+
+        self.running.finish_edit(&self.edit, self.scope);
+        self.store.write(&self.running, &self.access)?;
         Ok(&self.running)
     }
 }

@@ -4,7 +4,7 @@
 //! its holder may hang, and neither an admin's repair nor a start of the health checks may depend on that process. Instead, a
 //! write fails if the table has been replaced since it was read.
 
-use std::fs::{self, File};
+use std::fs::{self, File, Metadata};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -23,6 +23,8 @@ use crate::checksums::Checksums;
 /// A process that holds a lock for longer than this is taken to hang.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(3);
 const LOCK_RETRY_DELAY: Duration = Duration::from_millis(2);
+/// Covers the time between the search for a save and the write, and coarse timestamps.
+const SAVE_MARGIN_SECONDS: i64 = 2;
 /// How often the daemon must write its checksums.
 pub const CHECKSUMS_INTERVAL: Duration = Duration::from_secs(2);
 /// Older checksums are those of a daemon that is stopped or hangs.
@@ -152,6 +154,16 @@ impl Store {
         let Ok(current) = fs::metadata(self.path(SharedFile::Table)) else { return false };
         let known = self.known.as_ref().and_then(|file| file.metadata().ok());
         known.is_none_or(|known| known.ino() != current.ino())
+    }
+
+    /// Returns true if the rules `file` has not changed since well before the table was stored. Whoever stored the
+    /// table has then looked for a save in that file.
+    pub(super) fn is_newer_than(&self, file: &str) -> bool {
+        let Some(Ok(table)) = self.known.as_ref().map(File::metadata) else { return false };
+        let is_older = |file: io::Result<Metadata>| {
+            file.is_ok_and(|file| file.ctime() + SAVE_MARGIN_SECONDS < table.mtime())
+        };
+        is_older(fs::metadata(file)) && is_older(fs::symlink_metadata(file))
     }
 
     /// Reads the table, or returns `None` if there is none. Even after an error, the next write may replace it.

@@ -12,8 +12,8 @@ use lvs_core::sys::file;
 use lvs_core::table_file::TableFile;
 use serde::{Deserialize, Serialize};
 
-use super::Withheld;
 use super::edit::Edit;
+use super::{EditScope, Withheld, rule_lines};
 use crate::checksums::Checksum;
 
 /// The running table. Each table in it is stored as [`rule_text`], so equal tables have equal text.
@@ -73,12 +73,28 @@ impl RunningTable {
         (self.rules, self.saved, self.cleared) = (other.rules, other.saved, other.cleared);
     }
 
-    pub(super) fn begin_edit(&self, withheld: Withheld) -> Edit {
-        Edit { table: self.table(), cleared: self.cleared.clone(), withheld }
+    pub(super) fn begin_edit(&self, scope: EditScope) -> Edit {
+        let table = match scope {
+            EditScope::Table => self.table(),
+            EditScope::Server(service, server) => rule_lines::excerpt(&self.rules, service, server),
+        };
+        Edit { table, cleared: self.cleared.clone(), withheld: Withheld::default() }
     }
 
-    pub(super) fn finish_edit(&mut self, edit: &Edit) {
-        self.rules = rule_text(&edit.table);
+    pub(super) fn finish_edit(&mut self, edit: &Edit, scope: EditScope) {
+        match scope {
+            EditScope::Table => self.rules = rule_text(&edit.table),
+            EditScope::Server(service, server) => {
+                if let Some(entry) = edit.table.services.get(&service) {
+                    rule_lines::set_server(
+                        &mut self.rules,
+                        service,
+                        server,
+                        entry.servers.get(&server).copied(),
+                    );
+                }
+            }
+        }
         self.cleared.clone_from(&edit.cleared);
     }
 

@@ -15,7 +15,7 @@ use lvs_core::ipvs::table::{Forward, Server, ServiceKey, Table};
 use lvs_core::ipvs::{Ipvs, IpvsError};
 use lvs_core::rule::NoNames;
 use lvs_core::time::Time;
-use lvs_protocol::running_table::{Access, Editor, RunningTable, Store, parse_rules, rule_text};
+use lvs_protocol::running_table::{Access, EditScope, Editor, RunningTable, Store, parse_rules, rule_text};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use tempfile::TempDir;
@@ -257,7 +257,7 @@ impl Host {
             return;
         }
         if self.stored().detect_save(&NoNames) {
-            self.open_editor().commit(&NoNames).unwrap();
+            self.open_editor(EditScope::Table).commit(&NoNames).unwrap();
         }
         let mut table = self.in_file();
         step(&mut table, &Op::EditServer(service(), endpoint(SERVER_OF_FILE), self.server_with_new_weight()));
@@ -265,8 +265,8 @@ impl Host {
         self.promised.remove(&endpoint(SERVER_OF_FILE));
     }
 
-    fn open_editor(&self) -> Editor {
-        let mut editor = Editor::open(self.store(), |_| {}).unwrap().unwrap();
+    fn open_editor(&self, scope: EditScope) -> Editor {
+        let mut editor = Editor::open(self.store(), scope, |_| {}).unwrap().unwrap();
         editor.read_withheld().unwrap();
         editor
     }
@@ -279,7 +279,8 @@ impl Host {
                 Edit::Delete(n) => Op::DelServer(service(), endpoint(n)),
                 Edit::Clear => Op::Flush,
             };
-            self.ipvsctl = Some(Ipvsctl { editor: self.open_editor(), op, has_changed_kernel: false });
+            let editor = self.open_editor(EditScope::of(&[op.clone()]));
+            self.ipvsctl = Some(Ipvsctl { editor, op, has_changed_kernel: false });
             return;
         };
         let promise = match ipvsctl.op {
