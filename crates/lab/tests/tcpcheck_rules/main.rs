@@ -7,6 +7,7 @@ mod copy_director;
 mod directors;
 mod edits;
 mod fail_open;
+mod old_scripts;
 mod options_file;
 mod other_programs;
 mod quiescent;

@@ -1,0 +1,86 @@
+//! Maintenance scripts that were written for ipvsadm on a director without health checks.
+
+use std::io::{ErrorKind, Read, Write};
+use std::net::TcpStream;
+
+use lab::{SECONDS, pause};
+
+use crate::site::{FILE, Site, WEB, web};
+use crate::web_site::{WATCH, WebSite};
+
+/// The original, a link to ipvsctl, and ipvsctl under its own name.
+const PROGRAMS: [&str; 3] = ["ipvsadm", "/run/ipvsadm", "ipvsctl"];
+const RESET_AFTER: &str = "--reset-after 30s";
+
+fn start(rules: &str, options: &str) -> (Site, lab::Daemon) {
+    let site = Site::new(rules);
+    site.director.ok(&format!("ln -s {} /run/ipvsadm", lab::bin("ipvsctl").display()));
+    let daemon = site.watch(options);
+    (site, daemon)
+}
+
+/// Gives the first server weight 0, and switches it off for a time.
+fn begin_reboot(site: &mut Site, program: &str, seconds: u32) {
+    site.director.ok(&format!("{program} -e {WEB} -r 10.0.0.1 -g -w 0"));
+    site.fail(1);
+    pause(seconds * SECONDS);
+}
+
+#[test]
+fn rebooted_server_returns_through_whichever_command_the_listing_suggests() {
+    let plain = web(&[(1, 1), (2, 1)]);
+    let sticky = plain.replace("-s wrr", "-s wrr -p 600");
+    for (rules, options) in [(&plain, RESET_AFTER), (&sticky, RESET_AFTER), (&plain, "")] {
+        let (mut site, _daemon) = start(rules, options);
+        for (program, seconds) in PROGRAMS.into_iter().flat_map(|program| [(program, 10), (program, 45)]) {
+            begin_reboot(&mut site, program, seconds);
+
+            let is_listed = site.director.ok(&format!("{program} -Ln {WEB}")).contains(" 10.0.0.1:80 ");
+            assert_eq!(is_listed, options == RESET_AFTER, "{program} after {seconds} s");
+            let command = if is_listed { "-e" } else { "-a" };
+            site.director.ok(&format!("{program} {command} {WEB} -r 10.0.0.1 -g -w 1"));
+
+            // The checks still decide whether it gets clients.
+            site.expect(if is_listed { &[(1, 0), (2, 1)] } else { &[(2, 1)] });
+            site.repair(1);
+            site.expect(&[(1, 1), (2, 1)]);
+            assert_eq!(&site.saved(), rules, "{program} after {seconds} s");
+        }
+    }
+}
+
+#[test]
+fn weight_0_of_the_original_survives_a_failure_before_the_next_resync() {
+    for options in [RESET_AFTER, ""] {
+        let (mut site, daemon) = start(&web(&[(1, 1), (2, 1)]), &format!("{options} --resync 1h"));
+        begin_reboot(&mut site, "ipvsadm", 0);
+        daemon.wait_for_line("10.0.0.1:80 is down", 10 * SECONDS);
+
+        site.repair(1);
+        daemon.wait_for_line("10.0.0.1:80 is up", 10 * SECONDS);
+
+        assert_eq!(site.weights(), [(1, 0), (2, 1)], "{options}");
+        let report = site.director.run("lvs-doctor --json").stdout;
+        assert!(report.contains("10.0.0.1:80 gets no clients of"), "{report}");
+    }
+}
+
+#[test]
+fn listed_server_still_loses_its_pool_in_time() {
+    let site = WebSite::new();
+    site.director.ok("ip address add 10.0.0.100/32 dev ens192");
+    site.director.write(FILE, &web(&[(1, 1), (2, 0)]));
+    let daemon = site.start(&format!("{WATCH} --reset-after 10s"));
+    let mut stream = site.client.on_net(|| TcpStream::connect("10.0.0.100:80").expect("a connection"));
+    site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.2 -g -w 1"));
+    site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.1 -g -w 0"));
+
+    site.fail_page(1);
+    daemon.wait_for_line("resetting the connections of 10.0.0.1:80", 30 * SECONDS);
+    site.expect(&[(2, 1)]);
+    site.expect(&[(1, 0), (2, 1)]);
+
+    stream.set_read_timeout(Some(10 * SECONDS)).expect("a timeout");
+    let response = stream.write_all(b"HEAD / HTTP/1.0\r\n\r\n").and_then(|()| stream.read(&mut [0; 64]));
+    assert_eq!(response.map_err(|e| e.kind()), Err(ErrorKind::ConnectionReset));
+}
