@@ -1,5 +1,7 @@
 //! Applies the monitor's changes to the table, the log and the notifications.
 
+mod reset_sysctls;
+
 use std::collections::BTreeSet;
 
 use lvs_core::ipvs::table::Table;

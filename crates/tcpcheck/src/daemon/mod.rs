@@ -13,7 +13,6 @@ mod evacuation;
 mod event_loop;
 pub(crate) mod local_addresses;
 pub(crate) mod reload;
-mod reset_sysctls;
 mod rules;
 mod save_and_restore;
 mod scale_out;

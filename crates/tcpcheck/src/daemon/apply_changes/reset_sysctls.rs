@@ -3,12 +3,12 @@
 use lvs_core::time::Time;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
-use super::Daemon;
 use crate::config::zero_weight::StickyClients;
+use crate::daemon::Daemon;
 
 impl Daemon {
     /// Applies the option at the start and in a reload. That must precede the write of the table.
-    pub(super) fn configure_sysctls(&mut self, now: Time) {
+    pub(in crate::daemon) fn configure_sysctls(&mut self, now: Time) {
         let Some(table) = &mut self.table else { return };
         let has_sticky_services = self.monitor.sticky_clients_after_failure() == StickyClients::Move
             && self.monitor.config().virtual_servers.iter().any(|vs| vs.persistence.is_some());
