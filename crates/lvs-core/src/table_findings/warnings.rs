@@ -253,8 +253,10 @@ impl Warnings<'_> {
         else {
             return;
         };
+        let is_assumed = own.is_none() && self.host.timeouts.is_none();
+        let premise = if is_assumed { "with the default TCP timeout, " } else { "" };
         let text = format!(
-            "a connection that is idle for {idle} s hangs, although persistence lasts {persistence} s"
+            "{premise}a connection that is idle for {idle} s hangs, although persistence lasts {persistence} s"
         );
         let help = format!(
             "raise the TCP timeout of IPVS (ipvsctl --set {persistence} 0 0; a reboot undoes this, see \
