@@ -228,11 +228,11 @@ impl DrainList {
     }
 }
 
-/// Formats the list with one entry per line.
 fn selects(entries: &BTreeSet<Drained>, endpoint: Endpoint) -> bool {
     entries.contains(&Drained::Server(endpoint)) || entries.contains(&Drained::Host(endpoint.addr))
 }
 
+/// Formats the list with one entry per line.
 impl fmt::Display for DrainList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.modes.iter().try_for_each(|(server, mode)| match mode {

@@ -279,7 +279,7 @@ impl Host {
                 Edit::Delete(n) => Op::DelServer(service(), endpoint(n)),
                 Edit::Clear => Op::Flush,
             };
-            let editor = self.open_editor(EditScope::of(&[op.clone()]));
+            let editor = self.open_editor(EditScope::of(&std::slice::from_ref(&op)));
             self.ipvsctl = Some(Ipvsctl { editor, op, has_changed_kernel: false });
             return;
         };

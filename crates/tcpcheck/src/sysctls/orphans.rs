@@ -15,7 +15,7 @@ use super::demand::Entry;
 
 /// How long the sysctl stays on after the kernel has dropped connections. vrrpd must see the value to fetch them again.
 pub(crate) const FLUSH_TIME: Duration = Duration::from_secs(3);
-/// How long a script has to add a deleted server again. By default, a resync restores a cleared table sooner.
+/// How long a script has to add a deleted server again.
 const REBUILD_TIME: Duration = Duration::from_secs(6);
 /// Each deletion extends the wait of the earlier ones, but only up to this time.
 const MAX_REBUILD_TIME: Duration = Duration::from_secs(30);
@@ -37,7 +37,7 @@ impl Deletions {
                 Op::DelServer(key, endpoint) => _ = deletions.servers.insert((key, endpoint)),
                 Op::DelService(key) => _ = deletions.services.insert(key),
                 Op::AddServer(key, endpoint, _) => {
-                    deletions.reorders |= deletions.servers.remove(&(key, endpoint))
+                    deletions.reorders |= deletions.servers.remove(&(key, endpoint));
                 }
                 _ => {}
             }

@@ -76,7 +76,7 @@ fn own_removal_does_not_wait() {
         for (lifetime, last) in [(None, 2), (Some(LIFETIME), 99)] {
             let mut orphans = Orphans::default();
             orphans.observe(&table([(1, 1)]), std::iter::empty(), LIFETIME, at(0));
-            orphans.record(&Deletions::of(&[op.clone()]), lifetime, at(0));
+            orphans.record(&Deletions::of(&std::slice::from_ref(&op)), lifetime, at(0));
 
             assert!(orphans.must_end());
             assert_eq!(time_on(&mut orphans, |_| table([])), Some((0, last)), "{op}");
