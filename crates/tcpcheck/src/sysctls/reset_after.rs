@@ -12,11 +12,15 @@ use lvs_core::time::Time;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl::{ExpireNodestConn, ExpireQuiescentTemplate};
 use lvs_protocol::sysctl_command::set_permanently;
 
-use super::demand::{self, Entry, IdleServer, TemplateSysctl, UnhealthyServers};
+use super::demand::{self, Demand, Entry, IdleServer, TemplateSysctl, UnhealthyServers};
 use super::lease::Lease;
 use super::orphans::{Deletions, FLUSH_TIME, Orphans};
 use super::{pause, roll};
 
+/// For this long after a server has got weight 0, a handover may bring its first entries, just before their clients.
+const ARRIVAL_TIME: Duration = Duration::from_secs(30);
+/// The time between two updates while such entries would find a sysctl off. A handover takes longer.
+const ARRIVAL_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The time between two updates while a sticky server is down. On a backup, its templates can arrive at any time.
 const STICKY_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The time between two updates while another server has weight 0.
@@ -34,6 +38,10 @@ pub(crate) struct ResetSysctls {
     orphans: Orphans,
     /// True if the kernel drops the connections of a removed server at once.
     flushes: bool,
+    /// The servers that had weight 0 at the last update.
+    idle: BTreeSet<Entry>,
+    /// When the [`ARRIVAL_TIME`] of the newest of them ends.
+    arrivals_end: Time,
     due: Option<Time>,
     earliest_update: Time,
     has_checked_template: bool,
@@ -49,6 +57,8 @@ impl ResetSysctls {
             template: Lease::new(ExpireQuiescentTemplate),
             orphans: Orphans::default(),
             flushes: KernelVersion::running().is_some_and(|running| running >= KernelVersion::new(5, 9)),
+            idle: BTreeSet::new(),
+            arrivals_end: Time::ZERO,
             due: None,
             earliest_update: Time::ZERO,
             has_checked_template: false,
@@ -161,13 +171,33 @@ impl ResetSysctls {
         }
         self.nodest.reconcile(demand.expire_nodest_conn);
 
-        let interval = if unhealthy.failed.is_empty() { POLL_INTERVAL } else { STICKY_POLL_INTERVAL };
-        let poll = (!idle.is_empty()).then(|| now + interval);
-        self.due = [poll, self.orphans.deadline()].into_iter().flatten().min();
+        let before = std::mem::replace(&mut self.idle, idle.iter().map(|server| server.entry).collect());
+        if !self.idle.is_subset(&before) {
+            self.arrivals_end = now + ARRIVAL_TIME;
+        }
+        self.due =
+            [self.next_poll(&demand, unhealthy, now), self.orphans.deadline()].into_iter().flatten().min();
 
         let ended = clock::now();
         self.earliest_update = ended + (ended.since(began) * BACKOFF_FACTOR).min(STICKY_POLL_INTERVAL);
         demand.stranding
+    }
+
+    /// Returns when to read the counters again. The kernel reports no change of them.
+    fn next_poll(&self, demand: &Demand, unhealthy: &UnhealthyServers, now: Time) -> Option<Time> {
+        let has_sticky_failure = !unhealthy.failed.is_empty();
+        let is_prepared =
+            demand.expire_nodest_conn && (demand.expire_quiescent_template || !has_sticky_failure);
+
+        if self.idle.is_empty() {
+            None
+        } else if !is_prepared && now < self.arrivals_end {
+            Some(now + ARRIVAL_POLL_INTERVAL)
+        } else if has_sticky_failure {
+            Some(now + STICKY_POLL_INTERVAL)
+        } else {
+            Some(now + POLL_INTERVAL)
+        }
     }
 
     fn template_sysctl(&self) -> TemplateSysctl {
