@@ -46,8 +46,9 @@ fn assert_no_advice(host: &Host) {
         assert!(output.stderr.is_empty() && !output.stdout.contains("expire_"), "{output}");
     }
 
-    let settings: serde_json::Value = serde_json::from_str(&host.ok("ipvsctl settings --json")).unwrap();
-    assert!(settings.as_array().unwrap().iter().all(|setting| setting["advised"].is_null()), "{settings}");
+    let settings: Vec<serde_json::Value> =
+        serde_json::from_str(&host.ok("ipvsctl settings --json")).expect("JSON");
+    assert!(settings.iter().all(|setting| setting["advised"].is_null()), "{settings:?}");
     assert_persisted_as_off(host);
 }
 
