@@ -23,7 +23,7 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
         let file = &evidence.config.file;
         let cause = format!("{server} gets no clients of {service}: a command has set its weight to 0");
         let fix = format!("ipvsctl diff {}  # shows the command that restores its weight", word(file));
-        found.add(Note, Code::ZeroWeight, &server.to_string(), &cause, &fix);
+        found.add(Note, Code::ZeroWeight, server, &cause, &fix);
     }
     for unused in evidence.daemons.checks.get().iter().flat_map(|status| &status.unused_checks) {
         let fix = fixes::edit_options(evidence, Daemon::Tcpcheck, &unused.remedy());

@@ -153,7 +153,7 @@ impl ResetTimers {
                     self.schedule(service.index(), since + limit);
                 }
                 (_, GracePeriod::ResettingSince(since), _) => {
-                    self.schedule(service.index(), since + FLUSH_TIME)
+                    self.schedule(service.index(), since + FLUSH_TIME);
                 }
                 (GracePeriod::RunningSince(since), GracePeriod::Over, Some(_)) => self.notes.push(format!(
                     "{}: resetting the connections of {}, which has had weight 0 for {}",
