@@ -372,10 +372,11 @@ fn drain_that_a_reboot_has_lost_becomes_a_warning_after_a_minute() {
 
     pause(60 * SECONDS);
     assert!(twins[0].host.ok("vrrpd metrics").contains(&format!("{metric} 1")));
-    for twin in &twins {
+    for (twin, other) in twins.iter().zip(["10.0.0.102", "10.0.0.101"]) {
         let warnings = warnings(twin);
         let fix = warnings[0]["fix"].as_str().expect("a fix");
-        assert!(fix.contains("copy-director.sh 10.0.0.102 10.0.0.101"), "{warnings:?}");
+        let comparison = format!("lvs-doctor compare <(lvs-doctor --json) <(ssh {other} lvs-doctor --json)");
+        assert!(fix.starts_with(&comparison) && fix.ends_with("copy-director.sh FROM TO"), "{warnings:?}");
     }
     twins[0].host.ok("tcpcheck drain 10.0.0.1");
     expect_on_both(&twins, "equal");

@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use lvs_core::shell;
 use lvs_protocol::checksums::Part;
 use lvs_protocol::options_file::Daemon;
-use lvs_protocol::vrrpd::Router;
 
 use crate::diagnose::fixes;
 use crate::evidence::Evidence;
@@ -22,33 +21,23 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
         } else if other.differences == [Part::CheckOptions] {
             align_options(evidence)
         } else {
-            copy(evidence, other.address)
+            show_difference(evidence, other.address)
         };
         found.add(Warning, Code::DirectorsDiffer, other.address, &cause, &fix);
     }
 }
 
-/// Returns the command that makes the tables and the drains equal.
-fn copy(evidence: &Evidence, other: IpAddr) -> String {
+/// Returns the command that shows how the tables and the drains differ.
+///
+/// It offers no direction for a copy. A change begins on the backup and a drain on the master, so either may be right.
+fn show_difference(evidence: &Evidence, other: IpAddr) -> String {
+    let is_link_local = matches!(other, IpAddr::V6(address) if address.is_unicast_link_local());
+    let host = if is_link_local { "OTHER".to_owned() } else { other.to_string() };
     let script = shell::path(evidence.scripts_dir.join("copy-director.sh"));
-    match master_and_backup(evidence.daemons.instances(), other) {
-        Some((from, to)) if from != other && evidence.has_empty_table() => {
-            format!("{script} {to} {from}  # the table of this director is empty")
-        }
-        Some((from, to)) => format!("{script} {from} {to}  # swap them if the backup is right"),
-        None => format!("{script} FROM TO  # FROM is the director that is right"),
-    }
-}
-
-/// Returns the addresses of this director and `other` with the master first, if one is master and ssh can use both.
-fn master_and_backup(instances: &[Router], other: IpAddr) -> Option<(IpAddr, IpAddr)> {
-    let instance = instances.iter().filter(|i| i.source.is_some()).min_by_key(|i| i.source)?;
-    let (own, master) = (instance.source?, instance.master?);
-    let is_link_local = |address: &IpAddr| matches!(address, IpAddr::V6(v6) if v6.is_unicast_link_local());
-    if [own, other].iter().any(is_link_local) {
-        return None;
-    }
-    [(own, other), (other, own)].into_iter().find(|(from, _)| *from == master)
+    format!(
+        "lvs-doctor compare <(lvs-doctor --json) <(ssh {host} lvs-doctor --json)  \
+         # then finish the change, or copy the director that is right: {script} FROM TO"
+    )
 }
 
 fn align_options(evidence: &Evidence) -> String {
