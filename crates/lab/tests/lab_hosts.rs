@@ -120,3 +120,15 @@ fn packages_installed_for_the_tests_do_not_enable_their_services() {
     assert!(is_enabled_by_postinst("usual.service", "/usr/bin"));
     assert!(!is_enabled_by_postinst("for-tests.service", shims));
 }
+
+/// Debian's packages leave files in both directories, so this machine need not be a director for the test to fail.
+#[test]
+fn guest_inherits_no_units_and_no_configuration() {
+    let host = Lab::new().bare_host("h");
+    if !host.read("/proc/cpuinfo").contains("User Mode Linux") {
+        return lab::skip("this is no guest");
+    }
+
+    let inherited = host.sh("ls -d /etc/systemd/system/* /etc/keepalived/* /etc/lvs /etc/default/lvs-tools");
+    assert_eq!(inherited.stdout, "");
+}
