@@ -163,15 +163,11 @@ mod tests {
         let dir = temp.path().to_owned();
         let at = |name: &str| dir.join(name).display().to_string();
         let fifo = Fifo { path: At::assumed(at("pipe")), user: None, group: None, script: None };
-        // The reader exits after each line, and logs when it is terminated.
-        let text = format!(
-            "trap 'echo ended >>{0}; exit' TERM; echo $$ >{1}; read line <$1; echo \"$line\" >>{0}",
-            at("log"),
-            at("pid"),
-        );
-        let reader = || Some(job(&["/bin/sh", "-c", &text, "reader"]));
+        // This reader exits after each line.
+        let text = format!("echo $$ >{}; read line <$1; echo \"$line\" >>{}", at("pid"), at("log"));
+        let reader = |text: &str| Some(job(&["/bin/sh", "-c", text, "reader"]));
         let mut pipes = NotifyPipes::new(Signal::SIGTERM).unwrap();
-        assert_eq!(pipes.configure([(fifo.clone(), reader())]), [""; 0]);
+        assert_eq!(pipes.configure([(fifo.clone(), reader(&text))]), [""; 0]);
         let log = || fs::read_to_string(at("log")).unwrap_or_default();
         for line in ["one\n", "two\n"] {
             pipes.write(line);
@@ -182,7 +178,10 @@ mod tests {
         }
         // A reload keeps the pipe open and restarts the reader.
         fs::remove_file(at("pid")).unwrap();
-        pipes.configure([(fifo, reader())]);
+        // This one logs when it is terminated. It does not read, because a signal just before that would not interrupt it.
+        let trap = format!("trap 'echo ended >>{}; exit' TERM", at("log"));
+        let text = format!("{trap}; echo $$ >{}; while sleep 0.1; do :; done", at("pid"));
+        pipes.configure([(fifo, reader(&text))]);
         until(&mut pipes, || fs::read_to_string(at("pid")).is_ok_and(|pid| pid.ends_with('\n')));
         assert_eq!(pipes.configure([]), [""; 0]);
         until(&mut pipes, || log() == "one\ntwo\nended\n");
