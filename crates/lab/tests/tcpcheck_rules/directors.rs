@@ -347,7 +347,9 @@ fn drain_warns_on_the_backup_only() {
     let network = Network::new();
     let twins = network.twins();
     let [master, backup] = twins.each_ref().map(|twin| twin.host.run("tcpcheck drain 10.0.0.1 --wait 5s"));
-    assert_eq!((master.status, master.stderr.as_str()), (0, ""));
+    // Both real servers are one machine, which causes another warning.
+    let warnings = master.stderr.lines().filter(|line| !line.contains("same MAC address"));
+    assert_eq!((master.status, warnings.count()), (0, 0), "{master}");
     assert_eq!(backup.status, 0, "{backup}");
     assert!(backup.stderr.contains("this host does not have the VIP 10.0.0.100"), "{backup}");
 }

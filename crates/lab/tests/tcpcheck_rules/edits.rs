@@ -184,7 +184,8 @@ fn deleted_run_directory_is_recreated_with_the_edits() {
     site.expect(&THREE[..2]);
     site.director.run("rm -r /run/lvs");
     wait(30 * SECONDS, "the running table", || site.saved() == web(THREE));
-    assert_ne!(site.director.run(&format!("ipvsctl -a {WEB} -r 10.0.0.3")).status, 0);
+    // The kernel lacks this server, so only the running table can accept its edit.
+    site.director.ok(&format!("ipvsctl -e {WEB} -r 10.0.0.3"));
     site.director.ok(&format!("ipvsctl -D {WEB}"));
     assert_eq!(site.director.tcpcheck_status().services, []);
     assert!(kernel_table(&site.director).services.is_empty());
