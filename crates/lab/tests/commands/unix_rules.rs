@@ -168,7 +168,11 @@ fn ctrl_c_stops_the_calling_script_after_the_cleanup() {
     let [tcpcheck, _vrrpd] = start_daemons(&director);
     director.expect(&[1]);
     // The unanswered request leaves a connection entry for the drains to wait for.
-    host.lab().host("client", &["10.0.0.50/24"]).run("lab get 10.0.0.100:80");
+    let client = host.lab().host("client", &["10.0.0.50/24"]);
+    wait(30 * SECONDS, "a connection entry", || {
+        client.run("lab get 10.0.0.100:80");
+        host.read("/proc/net/ip_vs_conn").contains("TCP ")
+    });
     assert_eq!(check_output_rules(host, "ipvsctl connections --json"), None);
     check_interrupt_rules(host, "tcpcheck drain 10.0.0.1 --wait 1m", "stays drained");
     check_interrupt_rules(host, "tcpcheck roll 10.0.0.2 -- true", "remaining: 10.0.0.2");
