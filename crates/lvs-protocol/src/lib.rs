@@ -24,6 +24,7 @@ pub mod reset_after_advice;
 pub mod rs_prep;
 pub mod running_table;
 mod server_selection;
+pub mod shared_drains;
 pub mod sysctl_command;
 pub mod tcpcheck;
 pub mod vrrpd;

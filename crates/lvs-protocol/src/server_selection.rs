@@ -16,6 +16,14 @@ pub enum Drained {
 }
 
 impl Drained {
+    /// Returns the address of the selected real servers.
+    pub fn address(self) -> IpAddr {
+        match self {
+            Self::Host(address) => address,
+            Self::Server(endpoint) => endpoint.addr,
+        }
+    }
+
     /// Returns true if `server` is among the selected real servers.
     pub fn selects(self, server: Endpoint) -> bool {
         self == Self::Server(server) || self == Self::Host(server.addr)
