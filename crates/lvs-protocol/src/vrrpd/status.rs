@@ -8,6 +8,7 @@ use lvs_core::runtime::notify::NotifyStatus;
 use serde::{Deserialize, Serialize};
 
 use super::{ConnectionSync, HandoverStatus, OtherDirector, Tracker, TrackerKind};
+use crate::shared_drains::DrainPeer;
 
 string_enum! {
     /// The state of a VRRP instance or a sync group.
@@ -68,9 +69,22 @@ pub struct Report {
     /// The other directors, compared with this one; absent without `tcpcheck watch --rules`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directors: Option<Vec<OtherDirector>>,
+    /// The drains of the other live directors; absent without `tcpcheck watch --share-drains`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shared_drains: Option<Vec<DrainPeer>>,
     /// The notify scripts that have failed.
     #[serde(flatten)]
     pub notify: NotifyStatus,
+}
+
+impl Report {
+    /// Describes how another director differs, such as `the drains (10.0.0.1 is drained only on 10.0.0.101)`.
+    pub fn describe_differences(&self, director: &OtherDirector) -> String {
+        let parts = director.describe_differences();
+        let peer = self.shared_drains.iter().flatten().find(|peer| peer.address == director.address);
+        let details = peer.map(DrainPeer::describe_differences).unwrap_or_default();
+        if details.is_empty() { parts } else { format!("{parts} ({})", details.join("; ")) }
+    }
 }
 
 /// The status of one VRRP instance.

@@ -42,9 +42,9 @@ pub(super) fn require_vips_elsewhere(socket: &str, instance: Option<&str>) -> Re
 /// Warns about each director that still differs from this one after the command has `started`.
 pub(super) fn warn_about_differences(socket: &str, started: Time) -> Result<()> {
     let differs = |director: &OtherDirector| director.state == Agreement::Different;
-    let directors = read_current(socket, started, differs)?.directors.unwrap_or_default();
-    for director in directors.into_iter().filter(differs) {
-        let (address, parts) = (director.address, director.describe_differences());
+    let report = read_current(socket, started, differs)?;
+    for director in report.directors.iter().flatten().filter(|director| differs(director)) {
+        let (address, parts) = (director.address, report.describe_differences(director));
         print_error(format!(
             "warning: director {address} differs from this one in {parts}; see 'lvs-doctor compare'"
         ));

@@ -21,6 +21,7 @@ use lvs_core::sys::socket::multicast::Listener;
 use lvs_core::time::Time;
 
 use crate::host::snapshot::HostSnapshot;
+use crate::peers::datagram::{self, Datagram};
 use crate::peers::handover::tcp_packet::RECEIVE_BATCH;
 use crate::peers::sync_target::{SyncSocket, SyncTarget};
 
@@ -32,6 +33,8 @@ pub(in crate::peers) const MAX_ENDPOINTS: usize = 64;
 
 /// The kind of the message with a director's checksums, which the state machines never see. No [`Kind`] may have this value.
 pub(in crate::peers) const CHECKSUMS_KIND: u8 = 32;
+/// The same for the message with a director's drains.
+pub(in crate::peers) const DRAINS_KIND: u8 = 33;
 
 /// What a message says about its VIPs. The number is the value on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -128,9 +131,14 @@ pub(in crate::peers) fn encode_frame(kind: u8, vips: &[Endpoint], rest: &[u8]) -
     let mut bytes = [&[0, 0, 0, 0, 0, 1, 0, 0][..], MAGIC, &[kind, vips.len() as u8]].concat();
     bytes.extend(vips.iter().flat_map(encode_item));
     bytes.extend(rest);
-    let size = bytes.len() as u16;
-    bytes[2..4].copy_from_slice(&size.to_be_bytes());
+    set_frame_size(&mut bytes);
     bytes
+}
+
+/// Sets the size field of a control message to its length.
+pub(in crate::peers) fn set_frame_size(frame: &mut [u8]) {
+    let size = frame.len() as u16;
+    frame[2..4].copy_from_slice(&size.to_be_bytes());
 }
 
 /// Returns the arguments of [`encode_frame`], or `None` if the datagram is no control message.
@@ -169,6 +177,8 @@ struct Channel {
     link: u32,
     listener: Listener,
     socket: SyncSocket,
+    /// Sends with the TTL 255. It is opened when it is first needed.
+    max_ttl_socket: Option<SyncSocket>,
     last_used: Time,
 }
 
@@ -190,11 +200,31 @@ impl Channels {
             Some(open) if open.link == link => Channel { last_used: now, ..open },
             _ => {
                 let listener = Listener::open(&target.interface, link, target.group)?;
+                datagram::report_ttl(&listener, target.group.ip())?;
                 poll.add(&listener, 0, Interest::Read)?;
-                Channel { link, listener, socket: target.sender()?, last_used: now }
+                Channel { link, listener, socket: target.sender()?, max_ttl_socket: None, last_used: now }
             }
         };
         Ok(&self.0.entry(target.channel()).or_insert(channel).socket)
+    }
+
+    /// Sends a datagram on an open channel.
+    pub(in crate::peers) fn send(&self, target: &SyncTarget, datagram: &[u8]) -> io::Result<()> {
+        self.0.get(&target.channel()).ok_or(io::ErrorKind::NotConnected)?.socket.send(datagram)
+    }
+
+    /// Sends a datagram on an open channel with the TTL 255, which proves to a receiver that no router has forwarded it.
+    pub(in crate::peers) fn send_with_max_ttl(
+        &mut self,
+        target: &SyncTarget,
+        datagram: &[u8],
+    ) -> io::Result<()> {
+        let channel = self.0.get_mut(&target.channel()).ok_or(io::ErrorKind::NotConnected)?;
+        let socket = match &mut channel.max_ttl_socket {
+            Some(socket) => socket,
+            closed => closed.insert(target.with_hops(u8::MAX).sender()?),
+        };
+        socket.send(datagram)
     }
 
     pub(in crate::peers) fn close_unused(&mut self, since: Time) {
@@ -204,21 +234,21 @@ impl Channels {
     /// Returns a batch of received messages.
     pub(in crate::peers) fn receive(&self) -> Vec<Envelope> {
         let mut messages = Vec::new();
-        self.receive_datagrams(|channel, from, datagram| {
-            if let Some(message) = Message::decode(datagram) {
-                messages.push(Envelope { channel: channel.clone(), from, message });
+        self.receive_datagrams(|channel, datagram| {
+            if let Some(message) = Message::decode(datagram.bytes) {
+                messages.push(Envelope { channel: channel.clone(), from: datagram.source, message });
             }
         });
         messages
     }
 
-    /// Passes a batch of received datagrams to `handle`, each with its channel and source.
-    pub(in crate::peers) fn receive_datagrams(&self, mut handle: impl FnMut(&SyncTarget, IpAddr, &[u8])) {
+    /// Passes a batch of received datagrams to `handle`, each with its channel.
+    pub(in crate::peers) fn receive_datagrams(&self, mut handle: impl FnMut(&SyncTarget, Datagram<'_>)) {
         let mut buffer = [0; MAX_MESSAGE_BYTES];
         for (target, channel) in &self.0 {
             for _ in 0..RECEIVE_BATCH {
-                let Some((datagram, from)) = channel.listener.receive_from(&mut buffer) else { break };
-                handle(target, from.ip(), datagram);
+                let Some(datagram) = datagram::receive(&channel.listener, &mut buffer) else { break };
+                handle(target, datagram);
             }
         }
     }

@@ -10,6 +10,7 @@ use lvs_core::ipvs::plan::Daemon;
 use lvs_core::sys::netlink::NetlinkError;
 use lvs_core::sys::rtnl::Rtnl;
 use lvs_core::time::{Time, earliest};
+use lvs_protocol::shared_drains::DrainPeer;
 use lvs_protocol::vrrpd::{ConnectionSync, HandoverStatus, OtherDirector};
 
 use super::IPVS;
@@ -30,7 +31,7 @@ use crate::host::sockets::network_io::NetworkIo;
 use crate::instance::Instance;
 use crate::protocol::event::{self as router, State};
 
-/// How often a master offers its connections, and every director sends its checksums.
+/// How often a master offers its connections, and every director sends its checksums and drains.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(2);
 /// Many instances often change state together, and share the review that follows.
 const REVIEW_DELAY: Duration = Duration::from_millis(10);
@@ -62,7 +63,7 @@ impl Handover {
             quiescer: Quiescer::default(),
             daemons: SyncDaemons::default(),
             resync: Resync::default(),
-            comparison: Comparison::default(),
+            comparison: Comparison::new(is_disabled),
             is_disabled,
         })
     }
@@ -110,6 +111,11 @@ impl Handover {
         now: Time,
     ) -> Option<Vec<OtherDirector>> {
         self.comparison.status(instances, host, now)
+    }
+
+    /// Returns the drains of the other directors, or `None` without `tcpcheck watch --share-drains`.
+    pub fn shared_drains(&self, now: Time) -> Option<Vec<DrainPeer>> {
+        self.comparison.shared_drains(now)
     }
 
     /// Returns the kernel's sync daemons that should run now, or `None` while that is undecided.
@@ -242,15 +248,7 @@ impl Handover {
         if has_read || self.next_review <= now {
             self.next_review = now + REVIEW_INTERVAL;
             self.step(Input::Review, instances, network, now);
-            if !self.is_disabled {
-                self.comparison.review(
-                    instances,
-                    self.daemons.config(),
-                    &network.host,
-                    &self.driver.poll,
-                    now,
-                );
-            }
+            self.comparison.review(instances, self.daemons.config(), &network.host, &self.driver.poll, now);
         }
         self.step(Input::Tick, instances, network, now);
         self.driver.tick(now);

@@ -2,7 +2,7 @@
 //!
 //! - `handover` moves the connections to the new master in a planned failover.
 //! - `resync` keeps the backup's table complete in advance, with `lvs_sync_daemon`, because a crash leaves no time for a handover.
-//! - `comparison` reports differences between the directors.
+//! - `comparison` reports differences between the directors, and relays tcpcheck's shared drains.
 //! - `kernel` has what these need from IPVS, and `control` has the format of their messages.
 //!
 //! Nothing happens if IPVS is not loaded or has no service of ours on the VIPs (`services`). The daemon uses all of this through [`Handover`].
@@ -10,6 +10,7 @@
 mod comparison;
 mod control;
 mod coordinator;
+mod datagram;
 mod handover;
 mod kernel;
 mod resync;
@@ -17,6 +18,7 @@ mod services;
 mod sync_target;
 mod threads;
 
+pub use comparison::DrainMessage;
 pub use coordinator::Handover;
 pub use handover::from_keepalived::KeepalivedHandover;
 pub use handover::killed_master::settle;

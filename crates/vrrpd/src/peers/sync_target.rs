@@ -45,7 +45,7 @@ pub(super) enum SyncSocket {
     Socket(MulticastSender),
     /// A packet socket that sends from 0.0.0.0, with the index and MAC address of an interface without an IPv4 address.
     /// A UDP socket would use another interface's address as the source, and the receiver's `rp_filter` would drop it.
-    Unnumbered(FrameSender, u32, Mac),
+    Unnumbered { frames: FrameSender, link: u32, own: Mac, ttl: u8 },
 }
 
 impl SyncSocket {
@@ -53,11 +53,13 @@ impl SyncSocket {
     pub(super) fn send(&self, message: &[u8]) -> io::Result<()> {
         match self {
             Self::Socket(sender) => sender.send(message),
-            Self::Unnumbered(frames, link, own) => match frames.send(*link, &unnumbered(*own, message)) {
-                // Treat a full queue as packet loss and continue with the remaining messages.
-                Err(e) if is_full(&e) => Ok(()),
-                other => other,
-            },
+            Self::Unnumbered { frames, link, own, ttl } => {
+                match frames.send(*link, &unnumbered(*own, *ttl, message)) {
+                    // Treat a full queue as packet loss and continue with the remaining messages.
+                    Err(e) if is_full(&e) => Ok(()),
+                    other => other,
+                }
+            }
         }
     }
 }
@@ -67,12 +69,12 @@ fn is_full(e: &io::Error) -> bool {
 }
 
 /// Builds an Ethernet frame that carries `message` from 0.0.0.0 to the default sync group.
-fn unnumbered(own: Mac, message: &[u8]) -> Vec<u8> {
+fn unnumbered(own: Mac, ttl: u8, message: &[u8]) -> Vec<u8> {
     let length = u16::try_from(message.len()).unwrap_or(u16::MAX).saturating_add(UDP_HEADER_BYTES);
     // The UDP checksum is optional in IPv4.
     let mut datagram: Vec<u8> = [PORT, PORT, length, 0].iter().flat_map(|n| n.to_be_bytes()).collect();
     datagram.extend(message);
-    let route = Route { src: Ipv4Addr::UNSPECIFIED.into(), dst: GROUP.into(), ttl: 1, id: 0 };
+    let route = Route { src: Ipv4Addr::UNSPECIFIED.into(), dst: GROUP.into(), ttl, id: 0 };
     direct(own, GROUP_MAC, UDP, route, &datagram)
 }
 
@@ -97,10 +99,32 @@ impl SyncTarget {
         }
     }
 
+    /// Like [`Self::of`], but always on the interface of the instance's advertisements.
+    pub(super) fn beside_adverts(spec: &Spec, config: Option<&SyncDaemon>, host: &HostSnapshot) -> Self {
+        let (sync, default) = (Self::of(spec, config, host), Self::of(spec, None, host));
+        if default.unnumbered.is_some() && sync.group.is_ipv4() {
+            default
+        } else if sync.interface == default.interface {
+            sync
+        } else {
+            Self { group: sync.group, unnumbered: None, ..default }
+        }
+    }
+
+    /// Returns this target with another multicast TTL.
+    pub(super) fn with_hops(&self, hops: u8) -> Self {
+        Self { hops, ..self.clone() }
+    }
+
     /// Opens a socket that sends to this target.
     pub(super) fn sender(&self) -> io::Result<SyncSocket> {
         if let Some((link, own)) = self.unnumbered {
-            return Ok(SyncSocket::Unnumbered(FrameSender::open()?, link, own));
+            return Ok(SyncSocket::Unnumbered {
+                frames: FrameSender::open()?,
+                link,
+                own,
+                ttl: self.hops.max(1),
+            });
         }
         self.remote_sender().map(SyncSocket::Socket)
     }
@@ -208,7 +232,7 @@ mod tests {
             "an address on another interface does not count"
         );
         assert_eq!(after_adding(2, "192.168.15.100/21"), None);
-        let frame = unnumbered(Mac([2; 6]), b"hello");
+        let frame = unnumbered(Mac([2; 6]), 1, b"hello");
         let packet = packet(&frame).unwrap();
         assert_eq!((packet.src, packet.dst), (Ipv4Addr::UNSPECIFIED.into(), GROUP.into()));
         assert_eq!(packet.payload, b"\x22\x90\x22\x90\x00\x0d\x00\x00hello");

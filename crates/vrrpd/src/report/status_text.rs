@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
 use lvs_core::text::pluralize;
+use lvs_protocol::shared_drains::DrainPeer;
 use lvs_protocol::vrrpd::{
     ConnectionSync, HandoverStatus, OtherDirector, Report, Router, Signing, State, TrackerEffect,
     TrackerKind, TrackerState, TransferSummary,
@@ -40,6 +41,9 @@ fn write_report(f: &mut String, report: &Report) -> fmt::Result {
     }
     if let Some(directors) = &report.directors {
         write_directors(f, directors)?;
+    }
+    if let Some(peers) = &report.shared_drains {
+        write_shared_drains(f, peers)?;
     }
     if !report.notify.notify_failures.is_empty() {
         write!(f, "\n{}", report.notify)?;
@@ -192,6 +196,21 @@ fn write_directors(f: &mut String, directors: &[OtherDirector]) -> fmt::Result {
             (None, Some(reason)) => writeln!(f, "\n  {reason}")?,
             (None, None) => writeln!(f, "\n  it has the same table, drains and check options")?,
         }
+    }
+    Ok(())
+}
+
+fn write_shared_drains(f: &mut String, peers: &[DrainPeer]) -> fmt::Result {
+    let sharing: Vec<_> =
+        peers.iter().filter(|peer| peer.shares_drains).map(|peer| peer.address.to_string()).collect();
+    if sharing.is_empty() {
+        writeln!(f, "\nshared drains: none arrive from another director")?;
+    } else {
+        writeln!(f, "\nshared drains: with {}", sharing.join(", "))?;
+    }
+
+    for difference in peers.iter().flat_map(DrainPeer::describe_differences) {
+        writeln!(f, "  {difference}")?;
     }
     Ok(())
 }

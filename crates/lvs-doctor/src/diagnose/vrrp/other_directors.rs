@@ -14,8 +14,11 @@ use crate::report::{Code, Problems};
 pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     let Some(status) = evidence.daemons.vrrp.get() else { return };
     for other in status.directors.iter().flatten().filter(|other| other.has_lasting_difference()) {
-        let cause =
-            format!("director {} differs from this one in {}", other.address, other.describe_differences());
+        let cause = format!(
+            "director {} differs from this one in {}",
+            other.address,
+            status.describe_differences(other)
+        );
         let fix = if other.differences.contains(&Part::Vips) {
             fixes::edit_vrrp(evidence, "give each director the same VIPs; 'vrrpd status' lists them")
         } else if other.differences == [Part::CheckOptions] {

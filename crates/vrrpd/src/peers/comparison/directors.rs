@@ -13,7 +13,7 @@ use super::vips::{self, InstanceVips};
 use crate::instance::OwnerId;
 
 /// A director is unknown after three lost messages.
-const SILENCE_TIMEOUT: Duration = Duration::from_secs(7);
+pub(super) const SILENCE_TIMEOUT: Duration = Duration::from_secs(7);
 /// A silent director is listed for this long. It may have been replaced by one with another address.
 const RETENTION: Duration = Duration::from_secs(600);
 /// Limits the memory that forged messages can use.
@@ -172,6 +172,11 @@ impl Directors {
             director.vips.retain(|_, (_, received)| now.since(*received) < SILENCE_TIMEOUT);
             director.compare(&self.own, now);
         }
+    }
+
+    /// Iterates over the directors whose messages arrive.
+    pub(super) fn live(&self, now: Time) -> impl Iterator<Item = IpAddr> {
+        self.others.iter().filter(move |(_, director)| !director.is_silent(now)).map(|(address, _)| *address)
     }
 
     /// Returns the directors in the order of their addresses. The `expected` ones are listed even without a message.

@@ -1,43 +1,45 @@
-//! Sends this director's checksums, and receives those of the others.
+//! Sends this director's checksums, receives those of the others, and passes messages with drains to their relay.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
 use lvs_core::conf::model::SyncDaemon;
 use lvs_core::sys::poll::Poll;
 use lvs_core::time::Time;
 use lvs_protocol::running_table::Store;
+use lvs_protocol::shared_drains::DrainPeer;
 use lvs_protocol::vrrpd::OtherDirector;
 
 use super::directors::{Directors, Summary};
+use super::drains::Relay;
 use super::message::ChecksumMessage;
-use super::unicast::{Binding, UnicastSockets};
+use super::sockets::{Path, Sockets, unicast_peers};
 use super::vips::InstanceVips;
 use crate::config::Spec;
 use crate::host::snapshot::HostSnapshot;
 use crate::instance::Instance;
-use crate::peers::control::Channels;
 use crate::peers::sync_target::SyncTarget;
 
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Destination {
-    Group(SyncTarget),
-    Peer(Binding, IpAddr),
-}
-
-/// Compares this director with the others. Without a running table, it sends nothing and has no socket.
+/// Compares this director with the others. Without a running table or shared drains, it sends nothing and has no socket.
 #[derive(Default)]
 pub(in crate::peers) struct Comparison {
-    channels: Channels,
-    unicast: UnicastSockets,
+    /// True if no checksums are exchanged. The drains have an option of their own, and are relayed anyway.
+    is_disabled: bool,
+    sockets: Sockets,
     /// This director's address in its messages. It stays while no instance has a source address.
     address: Option<IpAddr>,
-    directors: Directors,
+    /// `None` while no checksums are exchanged.
+    directors: Option<Directors>,
+    /// `None` unless a tcpcheck shares its drains.
+    relay: Option<Relay>,
 }
 
 impl Comparison {
-    /// Reads tcpcheck's checksums and sends them. New sockets are added to `poll`.
+    pub(in crate::peers) fn new(is_disabled: bool) -> Self {
+        Self { is_disabled, ..Self::default() }
+    }
+
+    /// Sends tcpcheck's checksums, and asks it for its drains. New sockets are added to `poll`.
     pub(in crate::peers) fn review(
         &mut self,
         instances: &[Instance],
@@ -46,57 +48,64 @@ impl Comparison {
         poll: &Poll,
         now: Time,
     ) {
-        if !Store::exists() {
-            *self = Self::default();
-            return;
-        }
-        let own = own_summary(instances, host, now);
-        let checksums = own.checksums;
-        self.directors.review(own, now);
         self.address = naming_instance(instances).and_then(|instance| instance.source).or(self.address);
+        let (mut checksums, mut destinations) = (None, BTreeMap::new());
+        if self.is_disabled || !Store::exists() {
+            self.directors = None;
+        } else {
+            let own = own_summary(instances, host, now);
+            (checksums, destinations) = (own.checksums, checksum_destinations(instances, sync_daemon, host));
+            self.directors.get_or_insert_default().review(own, now);
+        }
+
+        if self.relay.is_none() {
+            self.relay = Relay::connect(poll);
+        }
+        if let Some(relay) = &mut self.relay {
+            let live = self.directors.iter().flat_map(|directors| directors.live(now)).collect();
+            relay.review(instances, live, sync_daemon, host);
+        }
+
         let Some(address) = self.address else { return };
-        let destinations = destinations(instances, sync_daemon, host);
-        self.unicast.close_unless(|binding| {
-            destinations.keys().any(|to| matches!(to, Destination::Peer(from, _) if from == binding))
-        });
-        for (destination, specs) in &destinations {
-            let message = ChecksumMessage::new(address, checksums, specs);
-            if let Err(e) = self.send(&message, destination, host, poll, now) {
+        let paths = destinations.keys().chain(self.relay.iter().flat_map(Relay::paths)).collect();
+        self.sockets.reconcile(&paths, host, poll, now);
+        for (path, specs) in &destinations {
+            let datagrams = ChecksumMessage::new(address, checksums, specs).encode();
+            if let Err(e) = datagrams.iter().try_for_each(|datagram| self.sockets.send(path, datagram)) {
                 log::debug!("cannot send the checksums to the other directors: {e}");
             }
         }
-        self.channels.close_unused(now);
     }
 
-    fn send(
-        &mut self,
-        message: &ChecksumMessage,
-        destination: &Destination,
-        host: &HostSnapshot,
-        poll: &Poll,
-        now: Time,
-    ) -> io::Result<()> {
-        for datagram in message.encode() {
-            match destination {
-                Destination::Group(target) => self.channels.open(target, host, poll, now)?.send(&datagram)?,
-                Destination::Peer(from, peer) => self.unicast.send(from, *peer, &datagram, poll)?,
-            }
-        }
-        Ok(())
-    }
-
-    /// Reads a batch of messages, and records those of the directors that share one of the instances.
+    /// Reads a batch of messages from the other directors and from tcpcheck.
     pub(in crate::peers) fn receive(&mut self, instances: &[Instance], now: Time) {
-        let mut record = |datagram: &[u8]| {
-            let Some(message) = ChecksumMessage::decode(datagram) else { return };
+        self.sockets.receive(|datagram, is_its_path| {
+            if let Some(relay) = &mut self.relay {
+                relay.forward_to_tcpcheck(datagram, is_its_path, instances, self.address, now);
+            }
+
+            let (Some(directors), Some(message)) =
+                (&mut self.directors, ChecksumMessage::decode(datagram.bytes))
+            else {
+                return;
+            };
             let is_shared =
                 instances.iter().any(|instance| !instance.retired && message.shares(&instance.spec));
             if is_shared && Some(message.director) != self.address {
-                self.directors.record(message.director, their_summary(&message, instances), now);
+                directors.record(message.director, their_summary(&message, instances), now);
             }
-        };
-        self.channels.receive_datagrams(|_, _, datagram| record(datagram));
-        self.unicast.receive(record);
+        });
+
+        let Some(relay) = &mut self.relay else { return };
+        let is_connected = relay.forward_to_directors(&mut self.sockets, instances, self.address, now);
+        if !is_connected {
+            self.relay = None;
+        }
+    }
+
+    /// Returns the drains of the other directors, or `None` unless a tcpcheck shares its own.
+    pub(in crate::peers) fn shared_drains(&self, now: Time) -> Option<Vec<DrainPeer>> {
+        self.relay.as_ref()?.peers(now)
     }
 
     /// Returns the other directors, or `None` without a running table.
@@ -114,7 +123,8 @@ impl Comparison {
             expected.extend(unicast_peers(instance));
             expected.extend(instance.router.master().filter(|master| Some(*master) != instance.source));
         }
-        Some(self.directors.status(&own_summary(instances, host, now), &expected, now))
+        let own = own_summary(instances, host, now);
+        Some(self.directors.as_ref().unwrap_or(&Directors::default()).status(&own, &expected, now))
     }
 }
 
@@ -149,30 +159,20 @@ fn naming_instance(instances: &[Instance]) -> Option<&Instance> {
     candidates.min_by_key(|instance| instance.source)
 }
 
-/// Returns an instance's unicast peers. A configuration that the directors share also lists this host, which is omitted.
-fn unicast_peers(instance: &Instance) -> impl Iterator<Item = IpAddr> {
-    let peers = instance.spec.advert_filter.peers.iter().map(|peer| peer.addr);
-    peers.filter(|peer| Some(*peer) != instance.source)
-}
-
 /// Returns where the checksums are sent, each with the instances that the message names.
-fn destinations<'a>(
+fn checksum_destinations<'a>(
     instances: &'a [Instance],
     sync_daemon: Option<&SyncDaemon>,
     host: &HostSnapshot,
-) -> BTreeMap<Destination, Vec<&'a Spec>> {
+) -> BTreeMap<Path, Vec<&'a Spec>> {
     let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for instance in instances.iter().filter(|instance| !instance.retired) {
         let spec = &instance.spec;
         let target = SyncTarget::of(spec, spec.sync_daemon.as_ref().or(sync_daemon), host).channel();
-        if let (Some(link), Some(source)) = (instance.link, instance.source) {
-            let address = SocketAddr::new(source, target.group.port());
-            for peer in unicast_peers(instance) {
-                let from = Binding { interface: spec.interface.clone(), link, address };
-                all.entry(Destination::Peer(from, peer)).or_default().push(spec);
-            }
+        for path in Path::to_peers(instance, target.group.port()) {
+            all.entry(path).or_default().push(spec);
         }
-        all.entry(Destination::Group(target)).or_default().push(spec);
+        all.entry(Path::Group(target)).or_default().push(spec);
     }
     all
 }

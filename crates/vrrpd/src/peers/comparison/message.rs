@@ -23,7 +23,7 @@ use crate::peers::control::{
 /// With this limit, a datagram fits into IPv6's smallest packet.
 const MAX_VIPS_PER_DATAGRAM: usize = 40;
 /// More than one VIP is named, so that an instance is still recognized if one director has an additional VIP.
-const MAX_VIPS_PER_INSTANCE: usize = 4;
+pub(super) const MAX_VIPS_PER_INSTANCE: usize = 4;
 
 /// A VIP that identifies one of the sender's instances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

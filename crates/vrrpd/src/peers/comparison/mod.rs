@@ -1,12 +1,15 @@
 //! Exchanges tcpcheck's checksums and those of the VIPs with the other directors, so that each can report a difference.
+//! The same sockets carry tcpcheck's shared `drains`.
 //!
-//! The result is only reported. This module has sockets of its own, and passes nothing to a router or to the handover's
-//! state machines.
+//! This module passes nothing to a router or to the handover's state machines.
 
 mod directors;
+mod drains;
 mod exchange;
 mod message;
+mod sockets;
 mod unicast;
 mod vips;
 
+pub use drains::DrainMessage;
 pub(super) use exchange::Comparison;

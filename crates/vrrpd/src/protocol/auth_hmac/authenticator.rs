@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use lvs_core::addr::Family;
-use lvs_core::conf::model::{AuthHmac, HmacMode};
+use lvs_core::conf::model::{AuthHmac, HmacKey, HmacMode};
 
 use super::replay::{Clocks, Fresh, ReplayGuard, Sequence};
 use super::trailer::{self, Signed, TRAILER_BYTES};
@@ -72,16 +72,51 @@ impl Authenticator {
         src: IpAddr,
         clocks: fn() -> Clocks,
     ) -> impl Fn(&mut Vec<u8>, IpAddr) + use<'a> {
-        let settings = settings.filter(|settings| settings.mode != HmacMode::ReceiveOnly);
-        let signature = settings.and_then(|settings| {
-            let key = (settings.active_key, settings.keys.get(&settings.active_key)?);
-            Some((key, self.replay.next(settings.time_window, clocks())))
-        });
+        let signature = self.next_signature(settings, clocks);
         move |message, dst| {
             if let Some((key, sequence)) = signature {
                 trailer::append(message, key, sequence, src, dst);
             }
         }
+    }
+
+    /// Returns the trailer for a message that is no advertisement. It is empty if the instance does not sign.
+    pub fn sign_datagram(&mut self, settings: Option<&AuthHmac>, message: &[u8], clocks: Clocks) -> Vec<u8> {
+        match self.next_signature(settings, || clocks) {
+            Some((key, sequence)) => trailer::for_datagram(message, key, sequence),
+            None => Vec::new(),
+        }
+    }
+
+    fn next_signature<'a>(
+        &mut self,
+        settings: Option<&'a AuthHmac>,
+        clocks: impl FnOnce() -> Clocks,
+    ) -> Option<((u8, &'a HmacKey), Sequence)> {
+        let settings = settings.filter(|settings| settings.mode != HmacMode::ReceiveOnly)?;
+        let key = (settings.active_key, settings.keys.get(&settings.active_key)?);
+        Some((key, self.replay.next(settings.time_window, clocks())))
+    }
+
+    /// Authenticates a message of `sender` with the `trailer` from [`Self::sign_datagram`], and records the result.
+    ///
+    /// # Errors
+    /// Fails if an advertisement with such a signature would be rejected.
+    pub fn admit_datagram(
+        &mut self,
+        settings: Option<&AuthHmac>,
+        message: &[u8],
+        trailer: &[u8],
+        sender: IpAddr,
+        clocks: Clocks,
+    ) -> Result<(), AuthError> {
+        let signed = Signed::new(message, trailer);
+        let result = self.check(settings, signed, Signed::is_datagram_signed_by, sender, || clocks);
+        match result {
+            Ok(verified) => _ = self.accept(verified),
+            Err(error) => self.reject(sender, error),
+        }
+        result.map(drop)
     }
 
     /// Authenticates an IP payload from `src`. Nothing changes until the result is passed to [`Self::accept`].
@@ -95,14 +130,26 @@ impl Authenticator {
         src: IpAddr,
         clocks: impl FnOnce() -> Clocks,
     ) -> Result<Verified, AuthError> {
-        let (settings, signed) = match (settings, Signed::parse(payload, Family::of(src))) {
+        let signed = Signed::parse(payload, Family::of(src));
+        self.check(settings, signed, |signed, key| signed.is_signed_by(key, src), src, clocks)
+    }
+
+    fn check<'a>(
+        &self,
+        settings: Option<&AuthHmac>,
+        signed: Option<Signed<'a>>,
+        is_signed_by: impl FnOnce(&Signed<'a>, &HmacKey) -> bool,
+        src: IpAddr,
+        clocks: impl FnOnce() -> Clocks,
+    ) -> Result<Verified, AuthError> {
+        let (settings, signed) = match (settings, signed) {
             (Some(settings), Some(signed)) => (settings, signed),
             (Some(settings), None) if settings.mode == HmacMode::Enforce => return Err(AuthError::Unsigned),
             (None, Some(_)) => return Err(AuthError::Unexpected),
             (_, None) => return Ok(Verified { fresh: None, is_tolerated: settings.is_some() }),
         };
         let id = signed.key_id();
-        if !signed.is_signed_by(settings.keys.get(&id).ok_or(AuthError::UnknownKey(id))?, src) {
+        if !is_signed_by(&signed, settings.keys.get(&id).ok_or(AuthError::UnknownKey(id))?) {
             return Err(AuthError::BadSignature(id));
         }
         let fresh = self.replay.check(src, signed.sequence(), settings.time_window, clocks())?;
@@ -135,7 +182,6 @@ impl Authenticator {
 mod tests {
     use std::time::Duration;
 
-    use lvs_core::conf::model::HmacKey;
     use lvs_core::time::Time;
 
     use super::*;

@@ -31,6 +31,11 @@ impl<'a> Signed<'a> {
     /// Returns `None` unless the IP payload is a VRRP message followed by exactly one trailer.
     pub(super) fn parse(payload: &'a [u8], family: Family) -> Option<Self> {
         let (message, trailer) = payload.split_at_checked(packet::declared_length(payload, family)?)?;
+        Self::new(message, trailer)
+    }
+
+    /// Returns `None` unless `trailer` is exactly one trailer.
+    pub(super) fn new(message: &'a [u8], trailer: &'a [u8]) -> Option<Self> {
         let (fields, tag) = trailer.split_first_chunk::<FIELDS_BYTES>()?;
         (fields[0] == TYPE_HMAC).then_some(Self { message, fields, tag: tag.try_into().ok()? })
     }
@@ -47,6 +52,11 @@ impl<'a> Signed<'a> {
     /// Checks the signature in constant time.
     pub(super) fn is_signed_by(&self, key: &HmacKey, src: IpAddr) -> bool {
         mac(key, src, self.message, self.fields).verify_truncated_left(self.tag).is_ok()
+    }
+
+    /// Like [`Self::is_signed_by`] for a trailer from [`for_datagram`].
+    pub(super) fn is_datagram_signed_by(&self, key: &HmacKey) -> bool {
+        datagram_mac(key, self.message, self.fields).verify_truncated_left(self.tag).is_ok()
     }
 }
 
@@ -68,14 +78,35 @@ pub(super) fn append(
     src: IpAddr,
     dst: IpAddr,
 ) {
-    let mut fields = [TYPE_HMAC, key_id, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
-    fields[4..].copy_from_slice(&sequence.0.to_be_bytes());
+    let fields = encode_fields(key_id, sequence);
     let tag = mac(key, src, message, &fields).finalize().into_bytes();
     message.extend(fields.iter().chain(&tag[..TAG_BYTES]));
     // The checksum covers the trailer over IPv6, but not over IPv4.
     if src.is_ipv6() {
         set_ipv6_checksum(message, src, dst);
     }
+}
+
+/// Returns the trailer for a message that is no advertisement. Such a message names its sender itself.
+pub(super) fn for_datagram(message: &[u8], (key_id, key): (u8, &HmacKey), sequence: Sequence) -> Vec<u8> {
+    let fields = encode_fields(key_id, sequence);
+    let tag = datagram_mac(key, message, &fields).finalize().into_bytes();
+    [&fields, &tag[..TAG_BYTES]].concat()
+}
+
+fn encode_fields(key_id: u8, sequence: Sequence) -> [u8; FIELDS_BYTES] {
+    let mut fields = [TYPE_HMAC, key_id, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+    fields[4..].copy_from_slice(&sequence.0.to_be_bytes());
+    fields
+}
+
+/// The input for an advertisement begins with the byte 4 or 6, so neither kind of signature is valid for the other.
+fn datagram_mac(key: &HmacKey, message: &[u8], fields: &[u8; FIELDS_BYTES]) -> Hmac<Sha256> {
+    Hmac::<Sha256>::new_from_slice(key.expose())
+        .expect("HMAC accepts keys of any length")
+        .chain_update(b"datagram")
+        .chain_update(message)
+        .chain_update(fields)
 }
 
 fn set_ipv6_checksum(bytes: &mut [u8], src: IpAddr, dst: IpAddr) {
