@@ -20,6 +20,7 @@ fn main() -> io::Result<()> {
         .collect::<String>();
     fs::write(to.join("words.dict"), words)?;
     seed(&to, "auth_hmac", &fuzzed::auth_hmac_seeds())?;
+    seed(&to, "drain_message", &fuzzed::drain_message_seeds())?;
     seed(&to, "netlink", &seeds::netlink_messages())?;
     seed(&to, "replay", &seeds::recordings())?;
     seed(&to, "vrrp_packet", &seeds::advertisements())

@@ -89,6 +89,11 @@ fn auth_hmac() {
 }
 
 #[test]
+fn drain_message() {
+    run("drain_message", fuzzed::drain_message, fuzzed::drain_message_seeds(), 5_000);
+}
+
+#[test]
 fn replay() {
     run("replay", fuzzed::replay, seeds::recordings(), 2_000);
 }
