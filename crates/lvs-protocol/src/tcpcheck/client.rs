@@ -15,6 +15,7 @@ use serde::de::DeserializeOwned;
 use super::{Drained, Request, RollState, Status, UnprovenService, rule_line};
 use crate::config_source::how_to_start;
 use crate::daemon_units::unit::Daemon;
+use crate::shared_drains::Confirmations;
 
 const SUCCESS: &str = "ok\n";
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -147,6 +148,17 @@ impl Client {
     /// The daemon does not respond, or is too old.
     pub fn unproven_services(&self) -> Result<Vec<UnprovenService>, ClientError> {
         self.read_json(&Request::Unproven)
+    }
+
+    /// Returns what the other directors have confirmed, or `None` if the daemon does not share its drains.
+    ///
+    /// # Errors
+    /// The daemon does not respond.
+    pub fn confirmations(&self) -> Result<Option<Confirmations>, ClientError> {
+        match self.read_json(&Request::Confirmations) {
+            Err(ClientError::Unsupported) => Ok(None),
+            result => result,
+        }
     }
 
     fn read_json<T: DeserializeOwned>(&self, request: &Request) -> Result<T, ClientError> {

@@ -53,6 +53,8 @@ pub enum Request {
     LeaveMarks(Vec<Drained>),
     /// Ends the drains of these servers.
     Resume(Vec<Drained>),
+    /// Returns the [`Confirmations`](crate::shared_drains::Confirmations) as JSON, or `null` without `--share-drains`.
+    Confirmations,
     /// Names a check of the server that has passed no attempt begun within this time. The response is empty if all have.
     Checked(Drained, Duration),
     /// Names a service in which the server gets no new clients. The response is empty if there is none.
@@ -140,6 +142,7 @@ impl Request {
             ("finish-evacuation", list) => Self::FinishEvacuation(servers(list)?),
             ("leave-marks", list) => Self::LeaveMarks(servers(list)?),
             ("resume", list) => Self::Resume(servers(list)?),
+            ("confirmations", "") => Self::Confirmations,
             ("checked", arguments) => {
                 let (server, age) = arguments.split_once(' ').ok_or_else(unknown)?;
                 let milliseconds: u32 = age.parse().map_err(|_| unknown())?;
@@ -184,6 +187,7 @@ impl fmt::Display for Request {
             Self::FinishEvacuation(servers) => write!(f, "finish-evacuation {}", list(servers)),
             Self::LeaveMarks(servers) => write!(f, "leave-marks {}", list(servers)),
             Self::Resume(servers) => write!(f, "resume {}", list(servers)),
+            Self::Confirmations => f.write_str("confirmations"),
             Self::Checked(server, age) => write!(f, "checked {server} {}", age.as_millis()),
             Self::Serving(server) => write!(f, "serving {server}"),
             Self::RollState(server) => write!(f, "roll-state {server}"),

@@ -1,6 +1,5 @@
 //! `tcpcheck drain` and `tcpcheck resume`.
 
-use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -18,8 +17,10 @@ use lvs_protocol::tcpcheck::{Client, ClientError, DrainMode, Drained, Request, R
 
 use super::client::{SocketArgs, print_response, real_servers, warn};
 use super::other_addresses::warn_of_other_addresses;
+use super::other_directors::{
+    find_missing_vip, report_confirmations, warn_of_different_drains, warn_of_unshared_drain,
+};
 use super::{drain_wait, evacuate};
-use crate::scale_out::by_vip::LocalVips;
 use crate::sysctls::roll::{Sysctls, restore_killed_evacuation};
 
 /// This many IPv6 addresses with ports fit into a request of 4096 bytes.
@@ -82,15 +83,23 @@ pub(crate) fn resume(ResumeArgs { change: args, wait }: &ResumeArgs) -> anyhow::
         warn(&format!("cannot restore the sysctls of a killed evacuation: {e:#}"));
     }
 
-    let Some(timeout) = *wait else { return change(args, Request::Resume).map(|()| 0) };
     let daemon = args.daemon.client()?;
+    let Some(timeout) = *wait else { return resume_now(&daemon, args).map(|()| 0) };
     let (wait, started) = (Wait::start(timeout)?, clock::now());
     // A server that is being restarted may still count as up, so it stays drained until it has passed again.
     let checked = |server| Request::Checked(server, clock::now().since(started));
     wait_for_all(&daemon, &args.servers, &wait, checked).context("nothing is resumed")?;
-    change(args, Request::Resume)?;
+    resume_now(&daemon, args)?;
     wait_for_all(&daemon, &args.servers, &wait, Request::Serving).context("resumed, but not in service")?;
     Ok(0)
+}
+
+fn resume_now(daemon: &Client, args: &ServersArgs) -> anyhow::Result<()> {
+    change(args, Request::Resume)?;
+    if !report_confirmations(daemon, &args.servers) {
+        warn_of_different_drains();
+    }
+    Ok(())
 }
 
 /// Repeats a [readiness](crate::control::readiness) request until all servers are ready in the same round.
@@ -159,29 +168,6 @@ pub(super) fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEnt
     Ok(entries)
 }
 
-/// Returns a selected server whose clients do not pass through this host, and the VIP that they use.
-fn find_missing_vip(args: &ServersArgs) -> anyhow::Result<Option<(Drained, IpAddr)>> {
-    let (daemon, host) = (args.daemon.client()?, LocalVips::read()?);
-    for &server in &args.servers {
-        let state = daemon.roll_state(server)?;
-        if let Some(&vip) = state.vips.iter().find(|vip| !host.directs(**vip, &state.real_servers)) {
-            return Ok(Some((server, vip)));
-        }
-    }
-    Ok(None)
-}
-
-/// Warns if another director forwards the servers' clients.
-pub(super) fn warn_on_backup(args: &ServersArgs) {
-    // The drain is in effect, so a daemon that is too old or has --announce only means no warning.
-    if let Ok(Some((server, vip))) = find_missing_vip(args) {
-        warn(&format!(
-            "this host does not have the VIP {vip}, and a drain affects no other director; \
-             also drain {server} on the master, unless you have"
-        ));
-    }
-}
-
 /// Counts the servers' connections, without loading IPVS.
 fn count_connections(args: &ServersArgs) -> anyhow::Result<RemainingConnections> {
     if !Path::new("/proc/net/ip_vs").exists() {
@@ -224,7 +210,14 @@ pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
 
     let mode = if args.now { DrainMode::Now } else { DrainMode::Graceful };
     change(&args.change, |servers| Request::Drain { servers, mode, require_quorum: args.require_quorum })?;
-    warn_on_backup(&args.change);
+    let (daemon, servers) = (args.change.daemon.client()?, &args.change.servers);
+    if !report_confirmations(&daemon, servers) {
+        warn_of_unshared_drain(&daemon, servers);
+    } else if let (Some(_), Some((_, vip))) = (args.wait, find_missing_vip(&daemon, servers)) {
+        warn(&format!(
+            "this host does not have the VIP {vip}, so its wait may miss connections; wait on the master"
+        ));
+    }
     warn_of_other_addresses(&args.change);
     // Without a wait, the drain succeeds even if this user cannot read the table.
     let at_start = count_connections(&args.change).unwrap_or_default();
@@ -235,8 +228,7 @@ pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
 
     // Sticky clients can keep the wait from ending, whereas closed connections matter only if they outlast it.
     warn_of_returning_clients(RemainingConnections { inactive: 0, ..at_start });
-    let (daemon, entries) = (args.change.daemon.client()?, entries(&args.change)?);
-    let left = drain_wait::wait(&daemon, &args.change.servers, &entries, timeout, args.skip_inactive)?;
+    let left = drain_wait::wait(&daemon, servers, &entries(&args.change)?, timeout, args.skip_inactive)?;
     if left.persistent > 0 {
         let clients = pluralize(usize::try_from(left.persistent).unwrap_or(usize::MAX), "client");
         print_error("tcpcheck", format_args!("persistence binds {clients} to it, who may still come back"));

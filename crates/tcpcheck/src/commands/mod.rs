@@ -4,6 +4,7 @@
 
 pub(crate) mod cli;
 pub(crate) mod client;
+mod confirmation;
 pub(crate) mod drain;
 mod drain_wait;
 mod evacuate;
@@ -12,6 +13,7 @@ pub(crate) mod genhash;
 pub(crate) mod hints;
 pub(crate) mod once;
 mod other_addresses;
+mod other_directors;
 pub(crate) mod plan;
 pub(crate) mod roll;
 pub(crate) mod status_plain;

@@ -16,6 +16,8 @@ pub(crate) struct DrainRequest {
     pub drains: DrainList,
     /// `None` resumes the servers.
     mode: Option<DrainMode>,
+    /// The servers whose resume changes nothing.
+    not_drained: Vec<Drained>,
 }
 
 impl DrainRequest {
@@ -26,12 +28,15 @@ impl DrainRequest {
         mode: Option<DrainMode>,
         require_quorum: bool,
     ) -> Result<Self, RequestError> {
-        let mut drains = monitor.drains().clone();
+        let (mut drains, mut not_drained) = (monitor.drains().clone(), Vec::new());
         for &server in &servers {
             // A drain outlasts the deletion of its server, and must still be able to end.
             let ends_drain = mode.is_none() && drains.without(server) != drains;
             if !ends_drain && monitor.services_with(server).next().is_none() {
                 return Err(RequestError::UnknownServer(server));
+            }
+            if mode.is_none() && !ends_drain {
+                not_drained.push(server);
             }
             drains = match mode {
                 Some(mode) => drains.with(server, mode),
@@ -47,7 +52,7 @@ impl DrainRequest {
                 return Err(RequestError::NoQuorum(name(&monitor.config().virtual_servers[index])));
             }
         }
-        Ok(Self { servers, drains, mode })
+        Ok(Self { servers, drains, mode, not_drained })
     }
 
     /// Validates the drain of a roll. It requires the quorum, except for a server that `--fail-open` keeps beside others.
@@ -85,7 +90,7 @@ impl DrainRequest {
                 return Err(RequestError::Resumed(server));
             }
         }
-        Ok(Self { servers, drains, mode: Some(DrainMode::Graceful) })
+        Ok(Self { servers, drains, mode: Some(DrainMode::Graceful), not_drained: Vec::new() })
     }
 
     /// Returns the response, with a warning for each effect on other clients. The monitor must have applied the request.
@@ -94,6 +99,10 @@ impl DrainRequest {
     }
 
     fn describe(&self, server: Drained, monitor: &Monitor) -> String {
+        if self.not_drained.contains(&server) {
+            return format!("{server} was not drained\n");
+        }
+
         let services = pluralize(monitor.services_with(server).count(), "service");
         let Some(mode) = self.mode else { return format!("{server} resumed in {services}\n") };
         let mut text = match mode {

@@ -68,6 +68,10 @@ pub(crate) struct WatchArgs {
     // Its sysctl would send a reused port to the peer, whose synchronized entry sends it back.
     #[arg(conflicts_with = "by_vip")]
     pub reset_after: Option<Duration>,
+    /// Send each drain and resume to the other directors through vrrpd, and adopt theirs; needs --reset-after
+    #[arg(long, requires = "reset_after", conflicts_with_all = ["drain_file", "by_vip", "announce"])]
+    #[arg(help_heading = RECOVERY)]
+    pub share_drains: bool,
     /// Consecutive passed attempts that bring a failed server back
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     #[arg(help_heading = RECOVERY, hide_short_help = true)]
@@ -204,7 +208,11 @@ impl WatchArgs {
     /// Returns the options that the directors of a cluster should share, sorted. `env` looks up an environment variable.
     pub(crate) fn compared_options(&self, env: impl Fn(&'static str) -> Option<OsString>) -> Vec<String> {
         let mut words = [self.checks.compared(), self.options().compared()].concat();
-        for (flag, is_set) in [("--no-suspicion", !self.uses_suspicion(env)), ("--by-vip", self.by_vip)] {
+        for (flag, is_set) in [
+            ("--no-suspicion", !self.uses_suspicion(env)),
+            ("--by-vip", self.by_vip),
+            ("--share-drains", self.share_drains),
+        ] {
             words.extend(is_set.then(|| flag.to_owned()));
         }
         words.sort();
@@ -324,6 +332,17 @@ mod tests {
     fn reset_after_conflicts_with_by_vip() {
         assert!(Watch::try_parse_from(["watch", "--ipvs", "--reset-after=30s"]).is_ok());
         assert!(Watch::try_parse_from(["watch", "--ipvs", "--reset-after=30s", "--by-vip"]).is_err());
+    }
+
+    #[test]
+    fn share_drains_needs_reset_after_excludes_other_owners_of_drains_and_is_compared() {
+        let reset = "--reset-after 30s";
+        for others in ["", "--by-vip", &format!("{reset} --drain-file f"), &format!("{reset} --announce lo")]
+        {
+            let line = format!("watch --ipvs --share-drains {others}");
+            assert!(Watch::try_parse_from(line.split_whitespace()).is_err(), "{line}");
+        }
+        assert!(compared(&format!("{reset} --share-drains")).contains("--share-drains"));
     }
 
     #[test]

@@ -4,9 +4,10 @@ use anyhow::bail;
 use lvs_core::runtime::daemon::control_socket;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
+use lvs_core::time::Time;
 use lvs_protocol::options_file::{DaemonOptions, Invocation, Scope};
 use lvs_protocol::plan::Settings;
-use lvs_protocol::tcpcheck::{Request, RequestError, Status, encode_response};
+use lvs_protocol::tcpcheck::{Drained, Request, RequestError, Status, encode_response};
 
 use super::Daemon;
 use super::args::WatchArgs;
@@ -18,6 +19,7 @@ use crate::control::services_json::running_services;
 use crate::control::settings_json::summarize;
 use crate::control::status_json::{mask_options, snapshot};
 use crate::control::{metrics, readiness};
+use crate::drain::drain_list::DrainList;
 use crate::passive::connection_counts::Counts;
 
 /// A client's request for the status.
@@ -59,10 +61,7 @@ impl Daemon {
             Request::Snmp => self.snmp_objects(),
             Request::Entries(server) => format_entries(monitor, server),
             Request::Reload | Request::ReloadAll => {
-                if request == Request::ReloadAll {
-                    self.reload_scope = Scope::All;
-                }
-                self.runtime.request_reload(Some(client));
+                self.request_reload(client, request == Request::ReloadAll);
                 return Ok(None);
             }
             Request::Unproven => serde_json::to_string(&monitor.unproven_services())?,
@@ -81,6 +80,7 @@ impl Daemon {
             Request::Resume(servers) => {
                 self.change_drains(line, &DrainRequest::new(monitor, servers, None, false)?)?
             }
+            Request::Confirmations => serde_json::to_string(&self.confirmations(clock::now()))?,
             Request::Checked(server, age) => readiness::respond(monitor, server, Some(clock::now() - age)),
             Request::Serving(server) => readiness::respond(monitor, server, None),
             Request::SyncRules => {
@@ -99,6 +99,13 @@ impl Daemon {
             }
             Request::Typed(op) => self.handle_reported_edit(&op) + "\n",
         }))
+    }
+
+    fn request_reload(&mut self, client: u64, includes_options: bool) {
+        if includes_options {
+            self.reload_scope = Scope::All;
+        }
+        self.runtime.request_reload(Some(client));
     }
 
     fn snmp_objects(&self) -> String {
@@ -123,19 +130,26 @@ impl Daemon {
 
     /// Saves a drain first, so that it survives a restart, and applies it to the table before the client gets the response.
     pub(super) fn change_drains(&mut self, line: &str, request: &DrainRequest) -> anyhow::Result<String> {
-        if let Err(why) = self.write_state(&request.drains) {
+        let drains = self.stamped(request);
+        if let Err(why) = self.write_state(&drains) {
             log::error!("'{line}' is not done: {why}");
             bail!("'{line}' is not done: {why}");
         }
-        let now = clock::now();
-        for server in &request.servers {
+
+        self.apply_drains(drains, &request.servers, clock::now());
+        self.send_drains();
+        Ok(request.response(&self.monitor))
+    }
+
+    /// Replaces the drain list, and writes the table. The new states of `servers` replace their manual edits.
+    pub(super) fn apply_drains(&mut self, drains: DrainList, servers: &[Drained], now: Time) {
+        for server in servers {
             self.monitor.replace_manual_edits(*server);
         }
-        self.monitor.set_drains(request.drains.clone(), now);
+        self.monitor.set_drains(drains, now);
         self.adopt_edits_before_write(None, now);
         self.apply_changes(now);
         self.publish_checksums(now);
-        Ok(request.response(&self.monitor))
     }
 
     pub(super) fn respond_with_status(&mut self, request: StatusRequest, unsaved_changes: Option<usize>) {

@@ -22,6 +22,7 @@ use lvs_protocol::options_file::{RunningOptions, Scope};
 use lvs_protocol::plan::KnownFindings;
 
 use super::check_outcomes::patient_checks::PatientChecks;
+use super::drains::sharing::Sharing;
 use super::rules::checksums::ChecksumPublisher;
 use super::rules::compare_rules_file::RulesFileReader;
 use crate::allowed_scripts::Programs;
@@ -49,6 +50,7 @@ pub(super) const ADDRESSES: u64 = FIRST_CALLER_TOKEN + 1;
 const SCRIPTS: u64 = FIRST_CALLER_TOKEN + 2;
 const STOP_PIPE: u64 = FIRST_CALLER_TOKEN + 3;
 pub(super) const RULES_FILE: u64 = FIRST_CALLER_TOKEN + 4;
+pub(super) const RELAYS: u64 = FIRST_CALLER_TOKEN + 5;
 
 /// The delay before a failed write of a state file is retried. A full disk may have space again by then.
 pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -67,6 +69,8 @@ pub(crate) struct Daemon {
     pub(super) seed: u64,
     pub engine: Engine,
     pub monitor: Monitor,
+    /// Present with `--share-drains`. It is dropped before the table's lock, for which a successor waits.
+    pub(super) sharing: Option<Sharing>,
     /// The kernel's IPVS table, with `--ipvs`.
     pub table: Option<KernelTable>,
     /// The running table, with `--rules`.
@@ -158,6 +162,7 @@ impl Daemon {
             seed,
             engine,
             monitor,
+            sharing: None,
             table,
             rules,
             rules_file: RulesFileReader::default(),
@@ -332,6 +337,7 @@ impl Daemon {
             ADDRESSES => self.addresses_changed(),
             SCRIPTS => self.notify.reap(clock::now()),
             RULES_FILE => self.finish_file_comparison(clock::now()),
+            RELAYS => self.receive_drains(clock::now()),
             STOP_PIPE => {
                 log::info!("keepalived is shutting down: stopping");
                 self.stop = true;

@@ -8,8 +8,8 @@ pub(crate) mod apply_changes;
 pub(crate) mod args;
 mod check_outcomes;
 mod control_requests;
+mod drains;
 pub(crate) mod dry_run;
-mod evacuation;
 mod event_loop;
 pub(crate) mod local_addresses;
 pub(crate) mod reload;
@@ -23,4 +23,4 @@ mod systemd_status;
 mod validate_options;
 
 pub(crate) use event_loop::Daemon;
-use event_loop::{ADDRESSES, RETRY_DELAY, RULES_FILE};
+use event_loop::{ADDRESSES, RELAYS, RETRY_DELAY, RULES_FILE};

@@ -131,6 +131,9 @@ impl Daemon {
         if let Some(rules) = &mut self.rules {
             rules.restore_files();
         }
+        if let Some(sharing) = &mut self.sharing {
+            sharing.relays.listen();
+        }
         let now = clock::now();
         // After a failure, wait for the scheduled retry. On a full disk each write deletes its temporary file, which leads here.
         if self.state_retry.is_none() && !table.state_file.exists() {

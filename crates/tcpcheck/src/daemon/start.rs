@@ -260,6 +260,7 @@ impl Daemon {
         self.notify.configure(self.monitor.config());
         self.args.metrics_listen.into_iter().for_each(|address| self.runtime.listen_for_metrics(address));
         self.set_timeouts();
+        self.configure_sharing(now);
         self.configure_sysctls(now);
         self.watch_addresses(now);
         self.begin_announcing();

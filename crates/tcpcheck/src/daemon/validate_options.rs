@@ -57,6 +57,7 @@ impl DaemonOptions for WatchArgs {
                 | "retries"
                 | "fail-open"
                 | "reset-after"
+                | "share-drains"
         )
     }
 }

@@ -7,6 +7,7 @@ use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
 use lvs_core::conf::model::VirtualServer;
 use lvs_core::ipvs::table::ServiceKey;
+use lvs_protocol::shared_drains::{DrainEntry, DrainState};
 use lvs_protocol::tcpcheck::{DrainMode, Drained, InvalidServer};
 
 use super::evacuation::{is_mark, must_leave};
@@ -26,6 +27,8 @@ pub struct DrainList {
     evacuated: BTreeSet<Drained>,
     /// The drained servers that an evacuation has removed from their firewall marks, to move UDP flows.
     out_of_marks: BTreeSet<Drained>,
+    /// With `--share-drains`: when a command last set the state of a server, even of a resumed one.
+    stamps: BTreeMap<Drained, u64>,
 }
 
 impl DrainList {
@@ -48,9 +51,7 @@ impl DrainList {
 
     /// Returns the entries that match no real server of a configuration.
     pub fn unknown<'a>(&'a self, config: &'a Config) -> impl Iterator<Item = Drained> + 'a {
-        let known: BTreeSet<_> = servers(config)
-            .flat_map(|(_, _, s)| [Drained::Server(*s.endpoint), Drained::Host(s.endpoint.addr)])
-            .collect();
+        let known = selections(config);
         self.entries().filter(move |one| !known.contains(one))
     }
 
@@ -116,6 +117,11 @@ impl DrainList {
         matches!(one, Drained::Server(server) if self.contains(server))
     }
 
+    /// Returns true if all of the selected real servers are drained.
+    pub fn covers(&self, one: Drained) -> bool {
+        self.modes.contains_key(&one) || self.still_drains(one)
+    }
+
     /// Returns a copy with this entry added. The entry replaces those that it covers.
     #[must_use]
     pub fn with(&self, one: Drained, mode: DrainMode) -> Self {
@@ -135,7 +141,7 @@ impl DrainList {
 
     /// Marks a server as evacuated. Returns false, and changes nothing, if it is not drained.
     pub fn finish_evacuation(&mut self, one: Drained) -> bool {
-        let is_drained = self.modes.contains_key(&one) || self.still_drains(one);
+        let is_drained = self.covers(one);
         if is_drained {
             self.evacuated.insert(one);
         }
@@ -149,7 +155,7 @@ impl DrainList {
 
     /// Removes a server from its firewall marks. Returns false, and changes nothing, if it is not drained.
     pub fn leave_marks(&mut self, one: Drained) -> bool {
-        let is_drained = self.modes.contains_key(&one) || self.still_drains(one);
+        let is_drained = self.covers(one);
         if is_drained {
             self.out_of_marks.insert(one);
         }
@@ -226,6 +232,78 @@ impl DrainList {
         rest.out_of_marks.retain(|d| !covered(d));
         rest
     }
+}
+
+/// The list as the directors share it: one entry for each server or host that a command has named or changed.
+impl DrainList {
+    /// Returns the entry of exactly this server or host.
+    pub(crate) fn shared_entry(&self, server: Drained) -> Option<DrainEntry> {
+        let state = DrainState {
+            mode: self.modes.get(&server).copied(),
+            is_evacuated: self.evacuated.contains(&server),
+            has_left_marks: self.out_of_marks.contains(&server),
+            is_rolled: self.of_rolls.contains(&server),
+        };
+        let stamp = self.stamps.get(&server).copied();
+
+        (stamp.is_some() || state != DrainState::default()).then(|| DrainEntry {
+            server,
+            stamp: stamp.unwrap_or(0),
+            state,
+        })
+    }
+
+    /// Returns all entries, ordered by their servers.
+    pub(crate) fn shared_entries(&self) -> Vec<DrainEntry> {
+        let mut servers: BTreeSet<_> = self.stamps.keys().chain(self.modes.keys()).collect();
+        servers.extend(self.evacuated.iter().chain(&self.out_of_marks));
+        servers.into_iter().filter_map(|server| self.shared_entry(*server)).collect()
+    }
+
+    /// Replaces one entry. Unlike a command, this leaves the entries that overlap it alone.
+    pub(crate) fn set_shared_entry(&mut self, DrainEntry { server, stamp, state }: DrainEntry) {
+        self.stamps.insert(server, stamp);
+        match state.mode {
+            Some(mode) => self.modes.insert(server, mode),
+            None => self.modes.remove(&server),
+        };
+
+        for (set, is_member) in [
+            (&mut self.evacuated, state.is_evacuated),
+            (&mut self.out_of_marks, state.has_left_marks),
+            (&mut self.of_rolls, state.is_rolled),
+        ] {
+            if is_member {
+                set.insert(server);
+            } else {
+                set.remove(&server);
+            }
+        }
+    }
+
+    /// Ends the evacuations of the ports that only the drain of their host has kept out, if that has ended.
+    pub(crate) fn drop_ended_evacuations(&mut self) {
+        let mut ended = &self.evacuated | &self.out_of_marks;
+        ended.retain(|server| !self.covers(*server));
+        self.evacuated.retain(|server| !ended.contains(server));
+        self.out_of_marks.retain(|server| !ended.contains(server));
+    }
+
+    /// Returns the stamps, which the text format omits.
+    pub(crate) fn stamps(&self) -> &BTreeMap<Drained, u64> {
+        &self.stamps
+    }
+
+    pub(crate) fn stamps_mut(&mut self) -> &mut BTreeMap<Drained, u64> {
+        &mut self.stamps
+    }
+}
+
+/// Returns every server and host by which a command can select real servers of `config`.
+pub(crate) fn selections(config: &Config) -> BTreeSet<Drained> {
+    servers(config)
+        .flat_map(|(_, _, s)| [Drained::Server(*s.endpoint), Drained::Host(s.endpoint.addr)])
+        .collect()
 }
 
 fn selects(entries: &BTreeSet<Drained>, endpoint: Endpoint) -> bool {

@@ -20,6 +20,8 @@ pub(crate) struct UnhealthyServers {
     pub suspected: BTreeSet<Entry>,
     /// Those that stay in the table although their time is over, provided that no client depends on them.
     pub parked: BTreeSet<Entry>,
+    /// True if a roll on any director may be updating a sticky server. The command sets the sysctl only on its own host.
+    pub has_shared_roll: bool,
 }
 
 /// The kernel's counters of a server with weight 0.
@@ -78,11 +80,11 @@ pub(super) fn decide(
     }
 
     let may_be_on = match template {
-        TemplateSysctl::Switchable => !must_stay,
+        TemplateSysctl::Switchable => !must_stay || unhealthy.has_shared_roll,
         TemplateSysctl::KeptOn => true,
         TemplateSysctl::ReadOnly => false,
     };
-    let expire_quiescent_template = may_be_on && !must_move.is_empty();
+    let expire_quiescent_template = may_be_on && (unhealthy.has_shared_roll || !must_move.is_empty());
     if !may_be_on {
         stranding.extend(must_move);
     }
@@ -121,11 +123,24 @@ mod tests {
     }
 
     #[test]
+    fn shared_roll_holds_the_template_sysctl_even_before_a_template_arrives() {
+        let unhealthy = UnhealthyServers { has_shared_roll: true, ..UnhealthyServers::default() };
+        for (idle, template, expected) in [
+            (unused(DRAINED), Switchable, true),
+            (sticky(DRAINED), Switchable, true),
+            (sticky(DRAINED), ReadOnly, false),
+        ] {
+            assert_eq!(decide(&[idle], &unhealthy, false, template).expire_quiescent_template, expected);
+        }
+    }
+
+    #[test]
     fn each_sysctl_is_on_only_while_a_client_needs_it() {
         let unhealthy = UnhealthyServers {
             failed: [entry(FAILED)].into(),
             suspected: [entry(SUSPECTED)].into(),
             parked: [entry(PARKED)].into(),
+            has_shared_roll: false,
         };
         let nothing = Demand::default;
         let expires = || Demand { expire_nodest_conn: true, ..nothing() };

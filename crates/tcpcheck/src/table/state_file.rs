@@ -1,5 +1,6 @@
 //! The daemon's state file in /run/lvs, which preserves owned services, drains and manual edits across restarts.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::Path;
@@ -30,6 +31,9 @@ struct Saved {
     /// The drained servers that an evacuation has removed from their firewall marks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     out_of_marks: Vec<String>,
+    /// With `--share-drains`: when each server was last drained or resumed, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    drain_stamps: BTreeMap<String, u64>,
     /// The path of the configuration that defined the owned services.
     #[serde(default)]
     config: String,
@@ -105,6 +109,9 @@ pub(crate) fn load(path: &Path) -> anyhow::Result<DaemonState> {
     for server in saved.out_of_marks.iter().filter_map(|server| server.parse().ok()) {
         drains.leave_marks(server);
     }
+    for (server, stamp) in &saved.drain_stamps {
+        drains.stamps_mut().extend(server.parse().ok().map(|server| (server, *stamp)));
+    }
     match wrong.first() {
         Some((_, why)) => Err(forgotten(path, &format!("is not understood: {why}"))),
         None => {
@@ -153,6 +160,7 @@ pub(crate) fn save(path: &Path, state: DaemonState, host_changes: HostChanges) -
         drained_by_roll: drains.of_rolls().iter().map(ToString::to_string).collect(),
         evacuated: drains.evacuated().iter().map(ToString::to_string).collect(),
         out_of_marks: drains.out_of_marks().iter().map(ToString::to_string).collect(),
+        drain_stamps: drains.stamps().iter().map(|(server, stamp)| (server.to_string(), *stamp)).collect(),
         config: state.config,
         checks: state.checks,
         quiesces: was_quiescent,
@@ -177,7 +185,8 @@ mod tests {
         let temp = tempfile::tempdir().unwrap();
         let path = temp.path().join("state.json");
         let key = ServiceKey::tcp(std::net::Ipv4Addr::new(10, 0, 0, 1), 80);
-        let drains = DrainList::parse("10.0.0.2:80\n").0;
+        let mut drains = DrainList::parse("10.0.0.2:80\n").0;
+        drains.stamps_mut().insert("10.0.0.3".parse().unwrap(), 1_800_000_000_000);
         assert_eq!(load(&path).unwrap(), DaemonState::default());
         let op = rule_line("-e -t 10.0.0.1:80 -r 10.0.0.2:80 -g -w 0").unwrap();
         let changes = HostChanges { announced: Some("vip0".to_owned()), sync_id: Some(7) };

@@ -31,6 +31,14 @@ pub(super) enum Refusal {
         "this host has lost the VIP {0}, so it no longer sees the clients; evacuate on the new master first"
     )]
     VipLost(IpAddr),
+    #[error(
+        "this host does not have the VIP {0}, so it cannot see the clients; evacuate on the director that has all of the server's VIPs"
+    )]
+    VipElsewhere(IpAddr),
+    #[error(
+        "this host is not master of every VRRP instance, so it may not see the clients of {0}; evacuate on the director that is"
+    )]
+    MarkElsewhere(ServiceKey),
 }
 
 /// The VIPs that this host has directed during an evacuation. Without one, its busy connections would look idle.
@@ -47,6 +55,26 @@ impl DirectedVips {
         Self { vips: BTreeSet::new(), real_servers: endpoints.map(|endpoint| endpoint.addr).collect() }
     }
 
+    /// Fails unless this host sees all clients of the entries. A shared evacuation needs that, because its result
+    /// ends their connections on the other directors too. `is_backup` is true if another one is master of any instance.
+    pub(super) fn require_all(
+        &self,
+        entries: &TableEntries,
+        host: &LocalVips,
+        is_backup: bool,
+    ) -> Result<(), Refusal> {
+        for (key, _) in entries {
+            match key {
+                ServiceKey::Addr { vip, .. } if !host.directs(vip.addr, &self.real_servers) => {
+                    return Err(Refusal::VipElsewhere(vip.addr));
+                }
+                ServiceKey::Mark { .. } if is_backup => return Err(Refusal::MarkElsewhere(*key)),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
     /// Records those of `vips` that this host directs now, and fails if it has lost an earlier one.
     pub(super) fn check(&mut self, vips: &BTreeSet<IpAddr>, host: &LocalVips) -> Result<(), Refusal> {
         self.vips.extend(vips.iter().filter(|vip| host.directs(**vip, &self.real_servers)));
@@ -55,6 +83,15 @@ impl DirectedVips {
             None => Ok(()),
         }
     }
+}
+
+/// Returns true if an earlier evacuation covers each of the servers.
+pub(super) fn are_evacuated(status: &Status, servers: &[Drained]) -> bool {
+    let evacuated: BTreeSet<Drained> =
+        status.evacuated.iter().filter_map(|server| server.parse().ok()).collect();
+    servers
+        .iter()
+        .all(|server| evacuated.contains(server) || evacuated.contains(&Drained::Host(server.address())))
 }
 
 /// Returns the VIPs of the entries' services. A firewall mark has none.

@@ -14,22 +14,22 @@ use lvs_core::sys::output::Results;
 use lvs_core::sys::poll::Poll;
 use lvs_core::text::pluralize;
 use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
-use lvs_protocol::tcpcheck::{Client, Request, Status};
+use lvs_protocol::tcpcheck::{Client, Drained, Request, RequestError, Status};
 
 use super::end_conditions::{Fate, Sample, Traffic};
 use super::mark_connections::MarkConnections;
 use super::preconditions::{
-    DirectedVips, check_no_flows, check_other_servers, check_quorum, check_schedulers, persistent_entries,
-    vips_of,
+    DirectedVips, are_evacuated, check_no_flows, check_other_servers, check_quorum, check_schedulers,
+    persistent_entries, vips_of,
 };
-use crate::commands::client::print_response;
-use crate::commands::drain::{
-    MAX_SERVERS_PER_REQUEST, ServersArgs, entries, restore_sysctls, warn_on_backup,
-};
+use crate::commands::client::{print_response, warn};
+use crate::commands::confirmation;
+use crate::commands::drain::{MAX_SERVERS_PER_REQUEST, ServersArgs, entries, restore_sysctls};
 use crate::commands::drain_wait::{
     DrainWait, TableEntries, check_still_drained, read_entries, stays_drained,
 };
 use crate::commands::other_addresses::warn_of_other_addresses;
+use crate::commands::other_directors::warn_of_unshared_drain;
 use crate::drain::evacuation::{is_mark, is_udp, must_leave};
 use crate::scale_out::by_vip::LocalVips;
 use crate::sysctls::lease;
@@ -48,13 +48,23 @@ pub(crate) fn run(args: &ServersArgs, timeout: Duration) -> Result<()> {
         "--evacuate takes at most {MAX_SERVERS_PER_REQUEST} addresses at a time"
     );
     let evacuation = Evacuation::read(args)?;
+    if let Err(refusal) = evacuation.check_sees_all_clients() {
+        // Runbooks repeat the command on the backup, which has adopted the master's result.
+        if !are_evacuated(&evacuation.status, &args.servers) {
+            return Err(refusal.context("nothing is changed"));
+        }
+        evacuation.daemon.send(&Request::FinishEvacuation(args.servers.clone()))?;
+        return evacuation.report();
+    }
 
     // After a refusal, the sysctls of a killed roll must stay, because its update may still run.
     let mut sysctls = Sysctls::lock()?;
     evacuation.check().context("nothing is changed")?;
     let request = Request::BeginEvacuation(args.servers.clone());
     print_response(&sysctls.begin_evacuation(|| Ok(evacuation.daemon.send(&request)?))?);
-    warn_on_backup(args);
+    if !evacuation.is_shared {
+        warn_of_unshared_drain(&evacuation.daemon, &args.servers);
+    }
     warn_of_other_addresses(args);
 
     let result = evacuation.run(&mut sysctls, timeout);
@@ -68,10 +78,7 @@ pub(crate) fn run(args: &ServersArgs, timeout: Duration) -> Result<()> {
     if last.flows > 0 {
         Results::print(&format!("{} ended\n", pluralize(last.flows.try_into()?, "UDP flow")));
     }
-    for server in &args.servers {
-        Results::print(&format!("{server} is evacuated on this director\n"));
-    }
-    Ok(())
+    evacuation.report()
 }
 
 struct Evacuation<'a> {
@@ -90,6 +97,8 @@ struct Evacuation<'a> {
     /// True if `expire_nodest_conn` must stay off. TCP clients still leave, because a director sees the connections of
     /// its own server close completely.
     may_loop: bool,
+    /// True with `--share-drains`.
+    is_shared: bool,
 }
 
 impl<'a> Evacuation<'a> {
@@ -109,7 +118,49 @@ impl<'a> Evacuation<'a> {
         let may_loop = !IpvsSysctl::ExpireNodestConn.is_safe_in(layout);
         let daemon = args.daemon.client()?;
         let status = daemon.status()?;
-        Ok(Self { args, daemon, status, table, entries, leaving, drops_at_once, may_loop })
+        let is_shared = daemon.confirmations()?.is_some();
+        Ok(Self { args, daemon, status, table, entries, leaving, drops_at_once, may_loop, is_shared })
+    }
+
+    /// With `--share-drains`, fails if another director forwards some of the servers' clients.
+    fn check_sees_all_clients(&self) -> Result<()> {
+        if !self.is_shared {
+            return Ok(());
+        }
+
+        // A daemon that does not respond may be restarting. The last step then fails, or a later test sees the loss.
+        let is_backup =
+            self.daemon.confirmations().is_ok_and(|state| state.is_some_and(|state| state.is_backup));
+        Ok(DirectedVips::new(&self.status).require_all(&self.entries, &LocalVips::read()?, is_backup)?)
+    }
+
+    /// Prints where the servers are evacuated. Fails if a live director would still give them clients.
+    fn report(&self) -> Result<()> {
+        let (servers, mut spread) = (&self.args.servers, confirmation::Spread::default());
+        if self.is_shared {
+            spread = confirmation::wait(&self.daemon, servers)?.unwrap_or_default();
+            // The other directors would confirm a newer resume just as well.
+            let status = self.daemon.status()?;
+            if let Some(server) = servers.iter().find(|server| !are_evacuated(&status, &[**server])) {
+                bail!(RequestError::Resumed(*server));
+            }
+        }
+
+        let others =
+            spread.confirmed_by().map(|directors| format!(" and on {directors}")).unwrap_or_default();
+        for server in servers {
+            Results::print(&format!("{server} is evacuated on this director{others}\n"));
+        }
+        for gap in &spread.gaps {
+            warn(&gap.to_string());
+        }
+
+        let list = servers.iter().map(Drained::to_string).collect::<Vec<_>>().join(" ");
+        ensure!(
+            !spread.has_unconfirmed_director(),
+            "a failover could send clients to {list}, so keep it running"
+        );
+        Ok(())
     }
 
     fn has_sticky_clients(&self) -> bool {
@@ -167,6 +218,9 @@ impl<'a> Evacuation<'a> {
             let mut sample = self.sample(sysctls, marks)?;
             sample.are_marks_quiet = are_marks_quiet;
             if let Err(refusal) = directed.check(&vips, &LocalVips::read()?) {
+                bail!("{refusal}; {}", stays_drained(servers));
+            }
+            if let Err(refusal) = self.check_sees_all_clients() {
                 bail!("{refusal}; {}", stays_drained(servers));
             }
 

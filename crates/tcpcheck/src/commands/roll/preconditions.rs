@@ -78,7 +78,7 @@ pub(super) fn check_capacity(server: Drained, state: &RollState) -> Result<(), R
     }
 }
 
-/// Checks that the server's clients pass through this host, because a drain affects no other director.
+/// Checks that the server's clients pass through this host, because no other director counts their connections.
 pub(super) fn check_vips(server: Drained, state: &RollState, host: &LocalVips) -> Result<(), Refusal> {
     let missing = state.vips.iter().find(|vip| !host.directs(**vip, &state.real_servers));
     missing.map_or(Ok(()), |vip| Err(Refusal::VipElsewhere(server, *vip)))

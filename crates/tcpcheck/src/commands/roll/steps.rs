@@ -19,6 +19,7 @@ use super::preconditions::{check_capacity, check_plan, check_vips, sort_plan};
 use super::update_command;
 use super::updated_servers::{UpdatedServers, describe_failure};
 use crate::commands::client::warn;
+use crate::commands::confirmation;
 use crate::commands::drain::{ServersArgs, restore_sysctls, wait_for_all};
 use crate::commands::drain_wait::open_connections;
 use crate::error::UsageError;
@@ -119,8 +120,10 @@ fn roll_all(
     let signals = Wait::start(Duration::from_secs(u32::MAX.into()))?;
     let servers: Vec<Drained> = plan.iter().map(|(server, _)| *server).collect();
     let mut done = UpdatedServers::new(args.settle, args.strict);
+    let is_shared = daemon.confirmations()?.is_some();
     for (index, &(server, ref state)) in plan.iter().enumerate() {
-        let step = Step { args, daemon, server, done: &done, is_repeat: state.drained_by.is_some() };
+        let step =
+            Step { args, daemon, server, done: &done, is_repeat: state.drained_by.is_some(), is_shared };
         let excused = step
             .run(program, &signals, sysctls)
             .map_err(|e| anyhow!("{e:#}\n{}", step.what_remains(&servers[index..])))?;
@@ -138,6 +141,8 @@ struct Step<'a> {
     done: &'a UpdatedServers,
     /// True if an earlier roll left the server drained, so that it may be partly updated.
     is_repeat: bool,
+    /// True with `--share-drains`.
+    is_shared: bool,
 }
 
 impl Step<'_> {
@@ -154,6 +159,7 @@ impl Step<'_> {
         if started.is_err() && !self.is_repeat && self.state_of_own_drain().is_ok() {
             self.daemon.send(&Request::Resume(vec![self.server]))?;
             self.print("resumed without an update");
+            self.wait_for_confirmations();
         }
 
         update_command::wait(started?).context(self.server)?;
@@ -179,7 +185,7 @@ impl Step<'_> {
             excused.push(earlier);
         }
 
-        if self.is_repeat {
+        if self.is_repeat && !self.is_shared {
             self.print(&format!(
                 "if you drained it on the other director, run there: tcpcheck resume {}",
                 self.server
@@ -207,7 +213,20 @@ impl Step<'_> {
         let response = self.daemon.send(&Request::RollDrain(self.server))?;
         self.print(if self.is_repeat { "still drained by an earlier roll" } else { "drained" });
         response.lines().filter_map(|line| line.strip_prefix(WARNING_PREFIX)).for_each(warn);
+        self.wait_for_confirmations();
         Ok(())
+    }
+
+    /// Warns about each director that has not adopted the server's drain or resume. Clients depend on that only after a
+    /// failover, so the roll goes on.
+    fn wait_for_confirmations(&self) {
+        if !self.is_shared {
+            return;
+        }
+        let Ok(Some(spread)) = confirmation::wait(self.daemon, &[self.server]) else { return };
+        for gap in &spread.gaps {
+            warn(&gap.to_string());
+        }
     }
 
     /// Waits for at most `--grace`. Fails as soon as the update would no longer be safe.
@@ -249,11 +268,13 @@ impl Step<'_> {
         let (wait, updated) = (Wait::start(self.args.wait)?, clock::now());
         let checked = |server| Request::Checked(server, clock::now().since(updated));
         wait_for_all(self.daemon, &[self.server], &wait, checked)?;
-        if check_vips(self.server, &self.state_of_own_drain()?, &LocalVips::read()?).is_err() {
+        let has_lost_vip = check_vips(self.server, &self.state_of_own_drain()?, &LocalVips::read()?).is_err();
+        if has_lost_vip && !self.is_shared {
             warn("the VIP moved during the update, to a director where the roll has drained nothing");
         }
         self.daemon.send(&Request::Resume(vec![self.server]))?;
         wait_for_all(self.daemon, &[self.server], &wait, Request::Serving)?;
+        self.wait_for_confirmations();
         self.print("back in service");
         Ok(())
     }
@@ -294,6 +315,7 @@ impl Step<'_> {
         }
         self.daemon.send(&Request::RollDrain(self.server)).context(failure.clone())?;
         self.print("drained again");
+        self.wait_for_confirmations();
         bail!(failure)
     }
 
@@ -315,11 +337,13 @@ impl Step<'_> {
             Ok(_) => return format!("remaining: {list}"),
             Err(_) => "may still be",
         };
-        format!(
-            "remaining: {list}\n\
-             {server} {verb} drained; repeat this command to begin with it\n\
-             to keep it out after a failover, run on the other director: tcpcheck drain {server}"
-        )
+
+        let text =
+            format!("remaining: {list}\n{server} {verb} drained; repeat this command to begin with it");
+        if self.is_shared {
+            return text;
+        }
+        format!("{text}\nto keep it out after a failover, run on the other director: tcpcheck drain {server}")
     }
 
     fn print(&self, text: &str) {

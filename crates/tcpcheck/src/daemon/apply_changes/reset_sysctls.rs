@@ -31,7 +31,8 @@ impl Daemon {
             return;
         }
 
-        let unhealthy = self.monitor.unhealthy_servers();
+        let mut unhealthy = self.monitor.unhealthy_servers();
+        unhealthy.has_shared_roll = self.args.share_drains && self.monitor.is_rolling_sticky_server();
         let stranding = table.update_sysctls(&unhealthy, now);
         if !stranding.is_empty() {
             self.monitor.end_grace_periods(&stranding, table.writer().sysctls.can_flush(), now);

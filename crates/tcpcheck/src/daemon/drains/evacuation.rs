@@ -7,8 +7,8 @@ use lvs_core::sys::clock;
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::{Drained, RequestError};
 
-use super::Daemon;
 use crate::control::drain_request::DrainRequest;
+use crate::daemon::Daemon;
 use crate::drain::drain_list::DrainList;
 use crate::sysctls::roll::{has_evacuation, restore_killed_evacuation};
 
@@ -16,28 +16,36 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Daemon {
     /// Responds to `Request::BeginEvacuation`.
-    pub(super) fn begin_evacuation(&mut self, line: &str, servers: Vec<Drained>) -> Result<String> {
+    pub(in crate::daemon) fn begin_evacuation(
+        &mut self,
+        line: &str,
+        servers: Vec<Drained>,
+    ) -> Result<String> {
         ensure!(self.table.is_some(), RequestError::NoTable);
         self.watch_evacuation(clock::now());
         self.change_drains(line, &DrainRequest::begin_evacuation(&self.monitor, servers)?)
     }
 
     /// Responds to `Request::FinishEvacuation`.
-    pub(super) fn finish_evacuation(&mut self, line: &str, servers: Vec<Drained>) -> Result<String> {
+    pub(in crate::daemon) fn finish_evacuation(
+        &mut self,
+        line: &str,
+        servers: Vec<Drained>,
+    ) -> Result<String> {
         let request = DrainRequest::finish_evacuation(&self.monitor, servers, DrainList::finish_evacuation)?;
         self.change_drains(line, &request)?;
         Ok(String::new())
     }
 
     /// Responds to `Request::LeaveMarks`.
-    pub(super) fn leave_marks(&mut self, line: &str, servers: Vec<Drained>) -> Result<String> {
+    pub(in crate::daemon) fn leave_marks(&mut self, line: &str, servers: Vec<Drained>) -> Result<String> {
         let request = DrainRequest::finish_evacuation(&self.monitor, servers, DrainList::leave_marks)?;
         self.change_drains(line, &request)?;
         Ok(String::new())
     }
 
     /// Restores the sysctls if an evacuation was killed, and schedules the next call while one runs.
-    pub(super) fn watch_evacuation(&mut self, now: Time) {
+    pub(in crate::daemon) fn watch_evacuation(&mut self, now: Time) {
         self.evacuation_poll = None;
         if self.table.is_none() {
             return;

@@ -89,7 +89,7 @@ fn read(
     let mut new_options = None;
     if let Some((new_args, options)) = new {
         (args.checks, args.fail_open) = (new_args.checks, new_args.fail_open);
-        args.reset_after = new_args.reset_after;
+        (args.reset_after, args.share_drains) = (new_args.reset_after, new_args.share_drains);
         new_options = Some(Box::new((args.clone(), options)));
     }
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
@@ -225,24 +225,28 @@ impl Daemon {
         self.set_timeouts();
         self.reconcile_sync_daemons();
 
+        self.configure_sharing(now);
         self.configure_sysctls(now);
         self.apply_changes(now);
         self.save_state(now);
         self.publish_checksums(now);
 
-        // Freeing a large configuration is slow and must not delay the checks.
-        let cleanup = Background::spawn("tidy", CLEANUP_STACK_BYTES, move || {
-            drop(old);
-            memory::trim();
-            memory::drop_code_pages();
-        });
-        if let Err(e) = cleanup {
-            log::debug!("cannot start the thread that frees the old configuration: {e}");
-        }
-
+        free_in_background(old);
         changes.iter().for_each(|line| log::info!("{line}"));
         self.update_systemd();
         Ok(())
+    }
+}
+
+/// Freeing a large configuration is slow, and must not delay the checks.
+fn free_in_background(old: CurrentConfig) {
+    let cleanup = Background::spawn("tidy", CLEANUP_STACK_BYTES, move || {
+        drop(old);
+        memory::trim();
+        memory::drop_code_pages();
+    });
+    if let Err(e) = cleanup {
+        log::debug!("cannot start the thread that frees the old configuration: {e}");
     }
 }
 

@@ -27,7 +27,8 @@ impl Daemon {
     pub(in crate::daemon) fn compared_state(&self) -> Option<ComparedState> {
         let (table, drains) = (self.rules.as_ref()?.checksum(), self.monitor.drains());
         // The drain of a failed roll counts, because a failover would send clients to a partly updated server.
-        let is_rolling = !drains.of_rolls().is_empty() && roll::is_running();
+        // A shared one always counts, because the other directors have it too.
+        let is_rolling = !self.args.share_drains && !drains.of_rolls().is_empty() && roll::is_running();
         let drains = drains.compared(self.config(), is_rolling).to_string();
         Some(ComparedState::new(
             table,

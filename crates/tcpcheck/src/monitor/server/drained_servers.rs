@@ -26,6 +26,12 @@ impl Monitor {
         self.drains.evacuated().iter().filter(|server| self.services_with(**server).next().is_some())
     }
 
+    /// Returns true if a roll has drained a server of a persistent service.
+    pub(crate) fn is_rolling_sticky_server(&self) -> bool {
+        let mut services = self.drains.of_rolls().iter().flat_map(|server| self.services_with(*server));
+        services.any(|index| self.config.virtual_servers[index].persistence.is_some())
+    }
+
     /// Returns the indexes of the virtual servers that contain this real server.
     pub(crate) fn services_with(&self, server: Drained) -> impl Iterator<Item = usize> {
         let list = DrainList::default().with(server, DrainMode::Graceful);
