@@ -8,6 +8,7 @@
 #[macro_use]
 mod string_enum;
 
+pub mod candidates;
 pub mod checksums;
 pub mod config_source;
 mod daemon_units;

@@ -87,7 +87,7 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
         Some(Action::Roll(args)) => roll::run(&args),
         Some(Action::Explain(args)) => explain::run(&args),
         Some(Action::Reload(args)) => client::reload(&args),
-        Some(Action::Check(args)) if args.wants_plan() => plan::run(),
+        Some(Action::Check(args)) if args.wants_plan() => plan::run(&args),
         Some(Action::Check(args)) => Ok(args.run::<WatchArgs>(Some(http::validate_regex))),
         Some(Action::Completions(args)) => Ok(args.run(for_completion(Cli::command())).map(|()| 0)?),
     }

@@ -7,8 +7,7 @@ use lvs_core::text::nearest;
 
 use super::syntax::{Located, StatementKind, Word, split, statements};
 use super::unit::{Daemon, ENVIRONMENT_FILES, PATH};
-
-pub(crate) const MAX_FILE_BYTES: usize = 1 << 20;
+use crate::candidates::{Kind, MAX_OPTIONS_BYTES};
 
 /// What one file says about a variable.
 #[derive(Debug)]
@@ -60,7 +59,9 @@ impl Variable {
 
     /// Reads one file. A missing file counts as empty.
     pub(crate) fn read_from(name: &'static str, path: &str) -> io::Result<Self> {
-        let bytes = match file::open(path).and_then(|input| file::read_limited(input, MAX_FILE_BYTES)) {
+        let candidate = Kind::Options.substitute().filter(|_| path == PATH);
+        let path = candidate.as_deref().unwrap_or(path);
+        let bytes = match file::open(path).and_then(|input| file::read_limited(input, MAX_OPTIONS_BYTES)) {
             Ok(bytes) => bytes,
             Err(e) if e.kind() == ErrorKind::NotFound => Vec::new(),
             Err(e) => return Err(io::Error::new(e.kind(), format!("{path}: {e}"))),

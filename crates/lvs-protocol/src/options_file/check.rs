@@ -1,6 +1,6 @@
 //! The `check` subcommand of both daemons, which validates their configuration and their options.
 
-use std::path::Path;
+use std::path::{self, Path};
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
@@ -19,9 +19,10 @@ use super::next_start::{
 };
 use super::private_includes::validate_readable_part;
 use super::validate::{Accepted, DaemonOptions, Problem};
+use crate::candidates::{self, MAX_OPTIONS_BYTES};
 use crate::config_source::no_director_hint;
 use crate::daemon_units::unit::{self, Daemon, ENVIRONMENT_FILES, PATH};
-use crate::daemon_units::variable::{MAX_FILE_BYTES, Variable, value, value_in, words_in};
+use crate::daemon_units::variable::{Variable, value, value_in, words_in};
 
 /// The arguments of `check`. They extend [`CheckArgs`], whose fields are private.
 #[derive(Clone, Debug)]
@@ -33,20 +34,26 @@ pub struct CheckCommand {
     file: Option<String>,
     only_options: bool,
     wants_plan: bool,
+    /// The directory with the files that the plan is about, unless those are the installed ones.
+    candidates: Option<String>,
 }
 
 impl Args for CheckCommand {
     fn augment_args(command: Command) -> Command {
         let options = Arg::new("options").long("options").action(ArgAction::SetTrue);
-        let plan =
-            Arg::new("plan").long("plan").action(ArgAction::SetTrue).exclusive(true).hide_short_help(true);
+        let plan = Arg::new("plan")
+            .long("plan")
+            .value_name("DIRECTORY")
+            .num_args(0..=1)
+            .exclusive(true)
+            .hide_short_help(true);
         CheckArgs::augment_args(command)
             .mut_arg("file", |file| {
                 file.help("A configuration or an options file [default: those of this host]")
             })
             .mut_arg("config", |config| config.hide_default_value(true))
             .arg(options.help(format!("Validate only the daemon's options, by default those in {PATH}")))
-            .arg(plan.help("Compare this host's files with the running daemon, and print JSON for lvs-apply"))
+            .arg(plan.help("Compare this host's files, or their copies, with the running daemon; print JSON for lvs-apply"))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -65,7 +72,8 @@ impl FromArgMatches for CheckCommand {
             report: ReportArgs::from_arg_matches(matches)?,
             file: typed.and_then(|id| matches.get_one::<String>(id)).cloned(),
             only_options: matches.get_flag("options"),
-            wants_plan: matches.get_flag("plan"),
+            wants_plan: matches.contains_id("plan"),
+            candidates: matches.get_one::<String>("plan").cloned(),
         })
     }
 
@@ -79,6 +87,14 @@ impl CheckCommand {
     /// Returns true for `--plan`, which each daemon implements itself.
     pub fn wants_plan(&self) -> bool {
         self.wants_plan
+    }
+
+    /// Makes this process read the copies that `--plan` names, if it names any, in place of the installed files.
+    pub fn substitute_candidates(&self) {
+        if let Some(directory) = &self.candidates {
+            // The plan enters the daemon's working directory.
+            candidates::read_from(&path::absolute(directory).unwrap_or_else(|_| directory.into()));
+        }
     }
 
     /// Prints the findings for the daemon whose options are `T`, and returns the exit status.
@@ -155,7 +171,7 @@ impl CheckCommand {
 
     /// Validates a file that may be meant for another host, or be installed before the files that it names.
     fn check_file<T: DaemonOptions>(&self, path: &str) -> u8 {
-        let text = match file::read_input(path, MAX_FILE_BYTES) {
+        let text = match file::read_input(path, MAX_OPTIONS_BYTES) {
             Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
             Err(e) => {
                 return self.print(
@@ -219,7 +235,7 @@ fn is_options_file(path: &str) -> bool {
         return true;
     }
     Path::new(path).is_file()
-        && file::read_input(path, MAX_FILE_BYTES)
+        && file::read_input(path, MAX_OPTIONS_BYTES)
             .is_ok_and(|bytes| has_options(&String::from_utf8_lossy(&bytes)))
 }
 

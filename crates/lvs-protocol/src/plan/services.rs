@@ -68,6 +68,9 @@ pub struct Server {
     /// Its established connections. Only the running servers of a plan with changes have this count.
     #[serde(default)]
     pub connections: u32,
+    /// True if its evacuation has finished. Only the servers that have the count above report this.
+    #[serde(default)]
+    pub is_evacuated: bool,
     /// The combined result of its checks.
     pub health: Health,
     /// Its checks, ordered by digest.

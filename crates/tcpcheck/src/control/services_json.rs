@@ -48,6 +48,7 @@ pub(crate) fn describe(config: &Config, drains: &DrainList) -> Vec<Service> {
                 has_timeouts: false,
                 has_just_failed: false,
                 connections: 0,
+                is_evacuated: false,
                 health: Health::Passes,
                 checks: Vec::new(),
             });

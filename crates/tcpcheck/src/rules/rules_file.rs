@@ -5,9 +5,13 @@ use lvs_core::conf::{self, MAX_FILE_BYTES, Severity};
 use lvs_core::sys::file;
 use lvs_core::sys::resolver::System;
 use lvs_core::table_file::TableFile;
+use lvs_protocol::candidates::Kind;
 
 /// Reads the file for a start. Bad rules are skipped, and reported as findings.
 pub(crate) fn read(path: &str) -> anyhow::Result<TableFile> {
+    let candidate = Kind::Rules.substitute();
+    let path = candidate.as_deref().unwrap_or(path);
+
     let bytes = file::read_input(path, MAX_FILE_BYTES)
         .map_err(|e| anyhow!("{path}: {e}; create it with 'ipvsctl save {path}'"))?;
     let parsed = TableFile::parse(path, &conf::decode(&bytes), &System);

@@ -68,7 +68,7 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
             flush::flush(config.map(|path| ConfigFile::new(path).with_braces(braces)), &target.socket)
         }
         Some(Subcommands::Handover(args)) => handover::run(args),
-        Some(Subcommands::Check(args)) if args.wants_plan() => plan::run(),
+        Some(Subcommands::Check(args)) if args.wants_plan() => plan::run(&args),
         Some(Subcommands::Check(args)) => ExitCode::from(args.run::<DaemonArgs>(None)),
         Some(Subcommands::Completions(args)) => match args.run(for_completion(Cli::command())) {
             Ok(()) => ExitCode::SUCCESS,

@@ -4,17 +4,19 @@ use std::collections::HashMap;
 use std::path::{self, Path};
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
+use lvs_core::addr::Endpoint;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Diag, Parsed, Severity};
 use lvs_core::desired;
 use lvs_core::sys::netlink::ipvs;
 use lvs_core::sys::output::Results;
-use lvs_protocol::options_file::{Daemon, Invocation, PlanError, PlannedOptions, Presence};
+use lvs_protocol::candidates::Kind;
+use lvs_protocol::options_file::{CheckCommand, Daemon, Invocation, PlanError, PlannedOptions, Presence};
 use lvs_protocol::plan::{
     Difference, Health, Plan, RunningServices, Service, Settings, UnsavedEdits, digest,
 };
-use lvs_protocol::tcpcheck::{Client, Request, Status};
+use lvs_protocol::tcpcheck::{Client, Drained, Request, Status};
 
 use super::{new_checks, server_health};
 use crate::allowed_scripts::Programs;
@@ -33,7 +35,8 @@ use crate::table::scheduler_probe::require_schedulers;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Prints the plan. An invalid file is a [`UsageError`].
-pub(crate) fn run() -> anyhow::Result<u8> {
+pub(crate) fn run(args: &CheckCommand) -> anyhow::Result<u8> {
+    args.substitute_candidates();
     Results::print(&(serde_json::to_string(&plan()?)? + "\n"));
     Ok(0)
 }
@@ -75,16 +78,20 @@ fn plan() -> anyhow::Result<Plan<Service>> {
     Ok(plan)
 }
 
-/// Adds the daemon's connection counts. They only lead to a note, so the plan does not fail without them.
+/// Adds the daemon's connection counts. They only lead to a note or a question, so the plan does not fail without them.
 fn add_connections(running: &mut [Service]) {
     let Ok(Some(status)) = Client::ask_first::<Status>(&Request::StatusWithConnections, TIMEOUT) else {
         return;
     };
 
+    let evacuated: Vec<Drained> = status.evacuated.iter().filter_map(|server| server.parse().ok()).collect();
+
     // Both lists are in configuration order.
     for (service, counted) in running.iter_mut().zip(status.services) {
         for (server, counted) in service.servers.iter_mut().zip(counted.servers) {
             server.connections = counted.connections.unwrap_or_default().active;
+            let endpoint = Endpoint::new(server.address.ip(), server.address.port());
+            server.is_evacuated = evacuated.iter().any(|one| one.selects(endpoint));
         }
     }
 }
@@ -127,6 +134,10 @@ fn load(args: &WatchArgs, loaded: Option<&Settings>, plan: &mut Plan<Service>) -
         parsed = preview.parsed;
         args.adjust(&mut parsed)?;
     } else {
+        ensure!(
+            Kind::Rules.substitute().is_none(),
+            "the options have no --rules, so nothing would read the rules"
+        );
         if args.compatibility().tolerates_errors() {
             // A reload accepts the errors that the daemon already runs with. This load stands in for its start.
             let _ = args.load(true);

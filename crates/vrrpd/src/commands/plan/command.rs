@@ -10,7 +10,7 @@ use lvs_core::conf::schema::Tool;
 use lvs_core::sys::output::Results;
 use lvs_core::sys::rtnl::Rtnl;
 use lvs_protocol::options_file::{
-    Daemon, Invocation, PlanError, PlannedOptions, Presence, vrrpd_socket_name,
+    CheckCommand, Daemon, Invocation, PlanError, PlannedOptions, Presence, vrrpd_socket_name,
 };
 use lvs_protocol::plan::{Difference, Plan, Settings, Vip, digest};
 
@@ -30,7 +30,8 @@ use crate::host::vip_subnets;
 struct Invalid(anyhow::Error);
 
 /// Prints the plan. The exit status is 2 for an invalid file, and 1 for any other error.
-pub(in crate::commands) fn run() -> ExitCode {
+pub(in crate::commands) fn run(args: &CheckCommand) -> ExitCode {
+    args.substitute_candidates();
     match plan().and_then(|plan| Ok(serde_json::to_string(&plan)?)) {
         Ok(json) => {
             Results::print(&(json + "\n"));
