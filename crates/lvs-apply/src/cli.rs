@@ -4,39 +4,43 @@ use std::ffi::OsString;
 use std::io;
 use std::process::ExitCode;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::error::ContextKind;
+use clap::{ArgGroup, CommandFactory, Parser, Subcommand};
 use lvs_core::runtime::cli::{CompletionsArgs, parse};
-use lvs_core::sys::output::{Results, print_error};
+use lvs_core::sys::output::print_error;
 use lvs_protocol::help::MAX_COLUMNS;
 
+use crate::candidates::Sources;
 use crate::mode::Mode;
-use crate::report::Report;
-use crate::steps;
+use crate::run::{self, Format, TOOL};
 
-const TOOL: &str = "lvs-apply";
 const EXAMPLES: &str = "\
-The files are /etc/lvs/rules and /etc/default/lvs-tools, or your keepalived.conf.
+The files are /etc/lvs/rules and /etc/default/lvs-tools. A refused change leaves them as they were.
 Exit status: 0 applied or unchanged, 1 refused or not healthy, 2 invalid command or file.
 
-Examples:
-  lvs-apply --strict                                     # after you edit a file
-  lvs-apply --strict -n && systemctl restart tcpcheck    # if an option needs a restart
+Examples, for each director, beginning with the backup:
+  lvs-apply --edit                  # edit, test and apply the rules
+  lvs-apply --rules new-rules       # the same from a script
+  lvs-apply --strict                # after you edit a keepalived.conf in place
 
 To add a VIP, run this on each real server:
   rs-prep up 192.168.15.112 --scope host --persist
-Then, on each director, beginning with the backup, add the service to /etc/lvs/rules:
+Then run 'lvs-apply --edit both' on each director. Add the service to the rules:
   -A -t 192.168.15.112:443 -s rr
   -a -t 192.168.15.112:443 -r 192.168.15.109 -g
   -a -t 192.168.15.112:443 -r 192.168.15.110 -g
-Add these options in /etc/default/lvs-tools, and run lvs-apply --strict:
+and these options:
   to VRRPD_OPTIONS:     --vip 192.168.15.112
   to TCPCHECK_OPTIONS:  --check https://192.168.15.112/healthz";
 
-/// Test the changes in this director's configuration files, and apply them unless they would break something.
+/// Test a change of this director's configuration, and apply it if the tests pass.
 #[derive(Debug, Parser)]
 #[command(name = TOOL, version, max_term_width = MAX_COLUMNS, args_conflicts_with_subcommands = true)]
 #[command(after_help = EXAMPLES)]
+#[command(group = ArgGroup::new("strictly").args(["strict", "edit", "rules", "options"]).multiple(true))]
 struct Cli {
+    #[command(flatten)]
+    sources: Sources,
     #[command(flatten)]
     mode: Mode,
     /// Print one JSON object
@@ -57,7 +61,7 @@ enum Command {
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
     if names_file(&args) {
-        print_error(TOOL, "this command takes no file; it reads those of this host, which --help lists");
+        print_error(TOOL, "a file needs an option; use --rules FILE or --options FILE");
         return ExitCode::from(2);
     }
 
@@ -72,28 +76,22 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
 
 /// Returns true if the command line is invalid and contains a path, which the parser takes for a subcommand.
 fn names_file(args: &[OsString]) -> bool {
-    let has_path = args.iter().skip(1).any(|arg| arg.to_string_lossy().contains('/'));
-    has_path && Cli::try_parse_from(args).is_err_and(|error| error.use_stderr())
+    let Err(error) = Cli::try_parse_from(args) else { return false };
+    let unexpected = [ContextKind::InvalidSubcommand, ContextKind::InvalidArg].map(|kind| error.get(kind));
+    unexpected.iter().flatten().any(|word| word.to_string().contains('/'))
 }
 
 fn run(cli: &Cli) -> io::Result<u8> {
     if let Some(Command::Completions(args)) = &cli.command {
         return args.run(Cli::command()).map(|()| 0);
     }
-    let mut report = Report::default();
-    let tested = steps::test(cli.mode, &mut report);
-    // If the reload is interrupted, the admin has seen what it was about.
-    if !cli.json {
-        Results::print(&report.findings_text());
-    }
-    let result = tested.and_then(|tested| steps::finish(&tested, cli.mode, &mut report));
-    report.finish(result);
-    if cli.json {
-        Results::print(&(serde_json::to_string_pretty(&report)? + "\n"));
+
+    let format = if cli.json { Format::Json } else { Format::Text };
+    let report = if cli.sources.is_empty() {
+        run::on_installed_files(cli.mode, format)
     } else {
-        report.errors.iter().for_each(|error| print_error(TOOL, error));
-        Results::print(&report.conclusion());
-    }
+        run::on_candidates(&cli.sources, cli.mode, format)
+    };
     Ok(report.status.exit_status())
 }
 
@@ -108,6 +106,7 @@ mod tests {
         for (line, expected) in [
             ("lvs-apply /etc/lvs/rules", true),
             ("lvs-apply --strict ./rules", true),
+            ("lvs-apply --rules ./rules --strikt", false),
             ("lvs-apply --help /etc/lvs/rules", false),
             ("/usr/sbin/lvs-apply --strikt", false),
         ] {

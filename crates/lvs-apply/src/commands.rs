@@ -14,6 +14,8 @@ use lvs_protocol::options_file::QueryError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::candidates::CandidateError;
+
 /// The exit status with which every command rejects its arguments or files.
 const INVALID: i32 = 2;
 /// The commands that run at once mostly wait for the network.
@@ -38,10 +40,12 @@ pub(crate) enum CommandError {
         "this host is not configured as a director\nhelp: write /etc/default/lvs-tools or /etc/keepalived/keepalived.conf; see lvs-apply(8)"
     )]
     NoDirector,
-    #[error("the reload would fail: {}\nhelp: correct the file before the next start", .0.join("\n"))]
+    #[error("the reload would fail: {}\nhelp: correct the file", .0.join("\n"))]
     Rejected(Vec<String>),
     #[error("a file has changed during the tests\nhelp: repeat the command once the edit is finished")]
     Edited,
+    #[error(transparent)]
+    Candidate(#[from] CandidateError),
     #[error(transparent)]
     Query(#[from] QueryError),
     #[error("cannot wait: {0}")]

@@ -24,6 +24,7 @@ pub(crate) fn server(last: u8) -> Server {
         has_timeouts: false,
         has_just_failed: false,
         connections: 0,
+        is_evacuated: false,
         health: Health::Passes,
         checks: vec![Check {
             what: format!("connect to {address}"),

@@ -2,7 +2,9 @@
 //!
 //! `steps` and `probes` do the I/O, by running the other `commands`. Both daemons' `check --plan` describe the `director`.
 //! `compare`, `new_paths` and `verdicts` are pure functions over what runs and what is planned, and `report` formats their results.
+//! `candidates` are files that get installed only if they pass.
 
+mod candidates;
 mod change;
 mod cli;
 mod commands;
@@ -15,6 +17,7 @@ mod mode;
 mod new_paths;
 mod probes;
 mod report;
+mod run;
 mod steps;
 mod verdicts;
 

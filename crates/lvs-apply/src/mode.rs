@@ -2,11 +2,11 @@
 
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub(crate) struct Mode {
-    /// Recommended: also refuse what is only likely to fail, and run lvs-doctor afterwards
+    /// Also refuse what is only likely to fail, and run lvs-doctor afterwards; the options above imply it
     #[arg(long)]
     pub strict: bool,
     /// Confirm a change that is right only if it was meant, such as a removal
-    #[arg(long, requires = "strict")]
+    #[arg(long, requires = "strictly")]
     pub yes: bool,
     /// Stop after the tests, and exit with 0 if they pass
     #[arg(long, short = 'n')]
@@ -14,4 +14,18 @@ pub(crate) struct Mode {
     /// Apply the changes although a test has failed; without changes, accept an old problem
     #[arg(long, conflicts_with = "dry_run")]
     pub force: bool,
+    #[arg(skip)]
+    pub origin: Origin,
+}
+
+/// Where the tested files come from. Each variant needs more confirmations than the one before.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Origin {
+    /// They were edited in place.
+    #[default]
+    Installed,
+    /// They are copies of regular files, or come from the editor.
+    Copy,
+    /// The rules come from a pipe, so their end may be missing.
+    Stream,
 }

@@ -1,12 +1,14 @@
 //! The result of a run, as JSON and as text.
 
+use std::path::PathBuf;
+
 use lvs_core::shell;
 use lvs_protocol::plan::{Obstacle, UnsavedEdits};
 use serde::Serialize;
 
 use crate::change::Change;
 use crate::commands::CommandError;
-use crate::mode::Mode;
+use crate::mode::{Mode, Origin};
 use crate::verdicts::{Level, Verdict};
 
 /// How a run has ended.
@@ -55,6 +57,17 @@ pub(crate) struct Report {
     pub diagnosis: Vec<Verdict>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unsaved_edits: Option<UnsavedEdits>,
+    /// The files that the candidates have replaced.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub installed: Vec<PathBuf>,
+    /// The command that applies the replaced files again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub undo: Option<String>,
+    /// The copies of the candidates that were not installed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<PathBuf>,
+    #[serde(skip)]
+    pub origin: Origin,
 }
 
 impl Report {
@@ -78,16 +91,17 @@ impl Report {
             Ok(_) if self.diagnosis.iter().any(Verdict::has_failed) => Status::Unhealthy,
             Ok(status) => *status,
             Err(CommandError::Invalid(_)) if !self.changed => Status::Invalid,
+            Err(CommandError::Candidate(e)) if e.is_invalid_input() => Status::Invalid,
             Err(_) => Status::Failed,
         };
         self.errors.extend(result.err().map(|error| error.to_string()));
     }
 
-    fn has_failed_test(&self) -> bool {
+    pub(crate) fn has_failed_test(&self) -> bool {
         self.tests.iter().any(Verdict::has_failed)
     }
 
-    fn lacks_only_confirmation(&self) -> bool {
+    pub(crate) fn lacks_only_confirmation(&self) -> bool {
         self.has_failed_test() && self.tests.iter().all(|test| test.level <= Level::Unconfirmed)
     }
 
@@ -104,10 +118,16 @@ impl Report {
         let mut text = section("Diagnosis", &lines(&self.diagnosis));
         // A start or restart would load the change, whatever its tests say.
         let condition = if self.has_failed_test() { "once the tests pass: " } else { "" };
+        for path in &self.installed {
+            text += &format!("Installed {}\n", path.display());
+        }
         for Obstacle { reason, command } in &self.obstacles {
             text += &format!("{reason}\nhelp: {condition}{command}\n");
         }
-        text += self.result_text();
+        text += self.candidates_text().unwrap_or(self.result_text());
+        if let (Status::Unhealthy | Status::Failed, Some(command)) = (self.status, &self.undo) {
+            text += &format!("help: to go back: {command}\n");
+        }
         if let Some(UnsavedEdits { file, rules }) = &self.unsaved_edits {
             text += &section(&format!("The running table has unsaved edits, which {file} lacks:"), rules);
             text += &format!(
@@ -116,6 +136,25 @@ impl Report {
             );
         }
         text
+    }
+
+    /// Returns the conclusions that differ if the tested files are not the installed ones.
+    fn candidates_text(&self) -> Option<&'static str> {
+        let is_installed = !self.installed.is_empty();
+        Some(match self.status {
+            _ if self.origin == Origin::Installed => return None,
+            Status::Unchanged if is_installed => "The daemons already run this configuration.\n",
+            Status::Refused if is_installed => "The change takes effect with the step above.\n",
+            Status::Refused if self.lacks_only_confirmation() => {
+                "Nothing was installed. If this is what you meant, add --yes.\n"
+            }
+            Status::Refused | Status::Invalid => "Nothing was installed.\n",
+            Status::Failed if !self.changed && !is_installed => "Nothing was installed.\n",
+            Status::Failed if !is_installed => {
+                "The reload has failed, so the old files are back; 'lvs-apply -n' shows whether the daemons run them.\n"
+            }
+            _ => return None,
+        })
     }
 
     fn result_text(&self) -> &'static str {

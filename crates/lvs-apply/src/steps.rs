@@ -1,6 +1,7 @@
-//! The steps of a run: test the changes, apply them, and with `--strict` diagnose the result.
+//! The steps of a run: test the changes, install and apply them, and with `--strict` diagnose the result.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use lvs_core::sys::clock;
 use lvs_protocol::doctor::Report as Diagnosis;
 use lvs_protocol::options_file::vrrpd_socket_name;
 
+use crate::candidates::{self, Candidates, Installation, journal};
 use crate::commands::{self, CommandError};
 use crate::director::Director;
 use crate::files::Files;
@@ -29,16 +31,23 @@ const MIN_SETTLING_TIME: Duration = Duration::from_secs(5);
 const MAX_TIME_BEFORE_SECOND_DIAGNOSIS: Duration = Duration::from_secs(10);
 
 /// What the tests were about.
-pub(crate) struct Tested {
+pub(crate) struct Tested<'a> {
+    /// `None` if the installed files were tested.
+    candidates: Option<&'a Candidates>,
     director: Director,
     files: Files,
     probed: ProbedServers,
 }
 
 /// Validates the files, and records the changes and the results of their tests in `report`.
-pub(crate) fn test(mode: Mode, report: &mut Report) -> Result<Tested, CommandError> {
+pub(crate) fn test<'a>(
+    mode: Mode,
+    candidates: Option<&'a Candidates>,
+    report: &mut Report,
+) -> Result<Tested<'a>, CommandError> {
+    report.warnings.extend(journal::missing_step());
     let files = Files::read()?;
-    let director = read_director()?;
+    let director = read_director(candidates.map(Candidates::directory))?;
     let Director { services, vips, .. } = &director;
     report.changes = compare::list(&director);
     report.unsaved_edits.clone_from(&services.unsaved_edits);
@@ -46,10 +55,10 @@ pub(crate) fn test(mode: Mode, report: &mut Report) -> Result<Tested, CommandErr
         if !services.is_running && !vips.is_running {
             return Err(CommandError::NoDirector);
         }
-        return Ok(Tested { director, files, probed: ProbedServers::default() });
+        return Ok(Tested { candidates, director, files, probed: ProbedServers::default() });
     }
     report.obstacles = services.obstacle.iter().chain(&vips.obstacle).cloned().collect();
-    report.warnings = merge(&services.warnings, &vips.warnings);
+    report.warnings.extend(merge(&services.warnings, &vips.warnings));
     // A plain run leaves these to the reload, which applies the valid part under the `keepalived` command.
     let rejections = merge(&services.rejections, &vips.rejections);
     if !rejections.is_empty() && (mode.dry_run || mode.strict && !mode.force) {
@@ -63,29 +72,60 @@ pub(crate) fn test(mode: Mode, report: &mut Report) -> Result<Tested, CommandErr
     );
     verdicts.extend(service_vips::evaluate(&director));
     verdicts.extend(health::evaluate(&director, &coverage.services, &probed));
-    verdicts.extend(membership::evaluate(&director));
+    verdicts.extend(membership::evaluate(&director, mode.origin));
+    verdicts.extend(candidates.into_iter().flat_map(Candidates::unterminated).map(membership::unterminated));
     verdicts.extend(of_paths);
     verdicts.extend(scripts::evaluate(&director));
     verdicts.extend(coverage.verdicts);
     report.tests = verdicts.into_iter().map(|verdict| verdict.under(mode)).collect();
-    Ok(Tested { director, files, probed })
+    Ok(Tested { candidates, director, files, probed })
 }
 
 /// Does what the results of the tests and `mode` allow.
-pub(crate) fn finish(tested: &Tested, mode: Mode, report: &mut Report) -> Result<Status, CommandError> {
-    match report.status_without_reload(mode) {
+pub(crate) fn finish(tested: &Tested<'_>, mode: Mode, report: &mut Report) -> Result<Status, CommandError> {
+    let _lock = tested.candidates.filter(|_| !mode.dry_run).map(|_| candidates::lock()).transpose()?;
+    let status = report.status_without_reload(mode);
+
+    // The candidates may differ only in comments, or may wait for a restart.
+    let has_passed = !mode.dry_run && (mode.force || !report.has_failed_test());
+    if status.is_some() && has_passed && tested.candidates.is_some() {
+        install(tested, report)?;
+    }
+
+    match status {
         Some(Status::Unchanged) if mode.strict && !mode.dry_run => {
             report.diagnosis = diagnosis::evaluate_unchanged(&tested.director, &diagnose()?, mode);
             Ok(Status::Unchanged)
         }
-        Some(Status::Passed) if tested.files.have_changed() => Err(CommandError::Edited),
+        Some(Status::Passed) => check_files(tested).map(|()| Status::Passed),
         Some(status) => Ok(status),
         None if mode.strict => apply_and_diagnose(tested, report).map(|()| Status::Applied),
         None => apply(tested, report).map(|()| Status::Applied),
     }
 }
 
-fn apply_and_diagnose(tested: &Tested, report: &mut Report) -> Result<(), CommandError> {
+/// Fails if a file has changed since the tests began.
+fn check_files(Tested { candidates, files, .. }: &Tested<'_>) -> Result<(), CommandError> {
+    if let Some(candidates) = candidates {
+        candidates.check_targets()?;
+    }
+    if files.have_changed() || candidates.is_some_and(Candidates::have_changed) {
+        return Err(CommandError::Edited);
+    }
+    Ok(())
+}
+
+/// Makes sure that the installed files are the tested ones.
+fn install<'a>(tested: &Tested<'a>, report: &mut Report) -> Result<Option<Installation<'a>>, CommandError> {
+    check_files(tested)?;
+    let Some(candidates) = tested.candidates else { return Ok(None) };
+
+    let installation = Installation::perform(candidates)?;
+    (report.installed, report.undo) = (installation.paths(), installation.undo_command());
+    Ok(Some(installation))
+}
+
+fn apply_and_diagnose(tested: &Tested<'_>, report: &mut Report) -> Result<(), CommandError> {
     let start = clock::now();
     let before = diagnose()?;
     let available = MAX_TIME_BEFORE_SECOND_DIAGNOSIS.saturating_sub(clock::now() - start);
@@ -118,15 +158,29 @@ fn sleep(duration: Duration) -> Result<(), CommandError> {
 }
 
 /// Reloads the daemons, and confirms that they run what was tested.
-fn apply(Tested { director: tested, files, .. }: &Tested, report: &mut Report) -> Result<(), CommandError> {
-    if files.have_changed() {
-        return Err(CommandError::Edited);
-    }
+fn apply(tested: &Tested<'_>, report: &mut Report) -> Result<(), CommandError> {
+    let installation = install(tested, report)?;
     report.changed = true;
-    commands::run("vrrpd", &["reload", "--all", "--socket", &vrrpd_socket_name()])?;
+    let result = reload();
+
+    if let (Err(_), Some(installation)) = (&result, installation) {
+        installation.undo()?;
+        (report.installed, report.undo) = (Vec::new(), None);
+        // One daemon may have accepted the new files. If this fails too, the first error says why.
+        _ = reload();
+    }
+    result?;
+    confirm(&tested.director)
+}
+
+fn reload() -> Result<(), CommandError> {
+    commands::run("vrrpd", &["reload", "--all", "--socket", &vrrpd_socket_name()])
+}
+
+fn confirm(tested: &Director) -> Result<(), CommandError> {
     let wait = Wait::start(CONFIRMATION_TIMEOUT).map_err(WaitError::from)?;
     loop {
-        let now = read_director()?;
+        let now = read_director(None)?;
         let mut missing = compare::of_vips(&now.vips.running, &tested.vips.planned);
         missing.extend(compare::of_services(&now.services.running, &tested.services.planned));
         missing.extend(compare::list(&now));
@@ -138,9 +192,11 @@ fn apply(Tested { director: tested, files, .. }: &Tested, report: &mut Report) -
 }
 
 /// Asks both daemons' commands for their plans. tcpcheck runs the new checks meanwhile.
-fn read_director() -> Result<Director, CommandError> {
-    const PLAN: [&str; 2] = ["check", "--plan"];
-    match concurrently(|| commands::read("tcpcheck", &PLAN), || commands::read("vrrpd", &PLAN)) {
+fn read_director(candidates: Option<&Path>) -> Result<Director, CommandError> {
+    let mut args = vec!["check".to_owned(), "--plan".to_owned()];
+    args.extend(candidates.map(|directory| directory.display().to_string()));
+
+    match concurrently(|| commands::read("tcpcheck", &args), || commands::read("vrrpd", &args)) {
         (Ok(services), Ok(vips)) => Ok(Director { services, vips, own_addresses: addresses() }),
         (Err(CommandError::Invalid(one)), Err(CommandError::Invalid(other))) if !one.contains(&other) => {
             Err(CommandError::Invalid(format!("{one}\n{other}")))

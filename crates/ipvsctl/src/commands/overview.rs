@@ -37,7 +37,7 @@ Examples:
 pub(super) fn footer() -> String {
     format!(
         "{EXAMPLES}\n\n\
-         To change a running cluster, edit /etc/lvs/rules and run 'lvs-apply --strict'.\n\
+         To change a running cluster, run 'lvs-apply --edit', which tests the rules first.\n\
          'ipvsctl --help' lists all commands and options. See also 'ipvsctl COMMAND -h'."
     )
 }

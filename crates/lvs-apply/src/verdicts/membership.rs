@@ -9,14 +9,16 @@ use lvs_protocol::plan::{Server, Service};
 
 use super::{Code, Level, Verdict, enumerate};
 use crate::director::{Director, by_address, serves};
+use crate::mode::Origin;
 
-pub(crate) fn evaluate(director: &Director) -> Vec<Verdict> {
+pub(crate) fn evaluate(director: &Director, origin: Origin) -> Vec<Verdict> {
     let mut verdicts = Vec::new();
     for (old, new) in director.service_pairs() {
         verdicts.extend(refused_share(old, new));
         verdicts.extend(old_drains(old, new));
         if let Some(old) = old {
-            verdicts.extend(open_connections(old, new));
+            verdicts.extend(open_connections(old, new, origin));
+            verdicts.extend(undrained_servers(old, new).filter(|_| origin == Origin::Stream));
         }
     }
     verdicts
@@ -70,15 +72,19 @@ fn old_drains(old: Option<&Service>, new: &Service) -> Vec<Verdict> {
     verdicts
 }
 
-/// Names the deleted servers that have open connections.
-fn open_connections(old: &Service, new: &Service) -> Option<Verdict> {
+/// Names the deleted servers that have open connections. For a file that is not installed yet, that needs confirmation.
+fn open_connections(old: &Service, new: &Service, origin: Origin) -> Option<Verdict> {
     let planned = by_address(&new.servers);
     let mut busy = Vec::new();
-    let mut connections = 0;
+    let (mut connections, mut level) = (0, Level::Note);
     for server in &old.servers {
         if server.connections > 0 && !planned.contains_key(&server.address) {
             busy.push(server.address);
             connections += server.connections as usize;
+            // An evacuation leaves only connections that have long been idle.
+            if origin != Origin::Installed && !server.is_evacuated {
+                level = Level::Unconfirmed;
+            }
         }
     }
     if busy.is_empty() {
@@ -87,11 +93,36 @@ fn open_connections(old: &Service, new: &Service) -> Option<Verdict> {
 
     let connections = pluralize(connections, "open connection");
     let message = format!("{}: deleting {} breaks {connections}", new.name, enumerate(&busy));
-    let servers = Vec::from_iter(busy.into_iter().map(drain_argument)).join(" ");
-    let help = format!(
-        "before you delete a server on the master, run there: tcpcheck drain {servers} --evacuate --wait 10m"
-    );
-    Some(Code::Removal.note(message).with_help(help))
+    Some(Code::Removal.at(level, message).with_help(advise_evacuation(busy)))
+}
+
+/// Names the deleted servers that are in service but idle. Their lines may have been cut off.
+fn undrained_servers(old: &Service, new: &Service) -> Option<Verdict> {
+    let planned = by_address(&new.servers);
+    let mut deleted = Vec::new();
+    for server in &old.servers {
+        if !server.is_drained && server.connections == 0 && !planned.contains_key(&server.address) {
+            deleted.push(server.address);
+        }
+    }
+    if deleted.is_empty() {
+        return None;
+    }
+
+    let message =
+        format!("{}: the input lacks {}, without a drain; is it complete?", new.name, enumerate(&deleted));
+    Some(Code::Removal.unconfirmed(message).with_help(advise_evacuation(deleted)))
+}
+
+fn advise_evacuation(servers: Vec<SocketAddr>) -> String {
+    let servers = Vec::from_iter(servers.into_iter().map(drain_argument)).join(" ");
+    format!("before you delete a server, run on the master: tcpcheck drain {servers} --evacuate --wait 10m")
+}
+
+/// Asks for confirmation of a stream whose last line has no end. A cut within a line can leave a valid line.
+pub(crate) fn unterminated(name: &str) -> Verdict {
+    let message = format!("the input of --{name} does not end with a newline; is it complete?");
+    Code::Removal.unconfirmed(message)
 }
 
 fn drain_argument(server: SocketAddr) -> String {
@@ -108,6 +139,28 @@ mod tests {
         let mut service = Service { scheduler: scheduler.to_owned(), lacks_fallback: true, ..service(111) };
         service.servers.extend(weight.map(|weight| Server { weight, ..server(3) }));
         service
+    }
+
+    #[test]
+    fn deletion_needs_confirmation_only_for_files_that_are_not_installed() {
+        let busy = Server { connections: 2, ..server(3) };
+        let drained = |server: &Server| Server { is_drained: true, ..server.clone() };
+        let (note, confirm) = (Some(Level::Note), Some(Level::Unconfirmed));
+        for (deleted, expected) in [
+            (server(3), [None, None, confirm]),
+            (drained(&server(3)), [None, None, None]),
+            (drained(&busy), [note, confirm, confirm]),
+            (Server { is_evacuated: true, ..drained(&busy) }, [note, note, note]),
+            (busy, [note, confirm, confirm]),
+        ] {
+            let mut director = Director::default();
+            (director.services.running, director.services.planned) = (vec![service(111)], vec![service(111)]);
+            director.services.running[0].servers.push(deleted.clone());
+
+            let levels = [Origin::Installed, Origin::Copy, Origin::Stream]
+                .map(|origin| evaluate(&director, origin).iter().map(|verdict| verdict.level).max());
+            assert_eq!(levels, expected, "{deleted:?}");
+        }
     }
 
     #[test]

@@ -28,7 +28,7 @@ Examples:
 const WATCH_EXAMPLES: &str = "\
 'tcpcheck watch -h' shows the everyday options, and 'tcpcheck watch --help' shows all.
 The service reads the options from TCPCHECK_OPTIONS in /etc/default/lvs-tools.
-After you edit that file, run 'lvs-apply --strict'.
+To change that file, run 'lvs-apply --edit options'.
 
 Example: tcpcheck watch --rules /etc/lvs/rules --check https://192.168.15.111/healthz --via vip";
 

@@ -1,0 +1,219 @@
+//! The private copies of the candidates, and the installed files as they were when the run began.
+
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::{env, iter};
+
+use lvs_core::shell;
+use lvs_core::sys::file;
+use lvs_protocol::candidates::Kind;
+use lvs_protocol::options_file;
+
+use super::args::{Selection, Sources};
+use super::{CandidateError, editor, host};
+use crate::mode::Origin;
+
+/// Unlike /tmp and /run, this outlasts a reboot. The system removes old files from it.
+const PARENT_DIRECTORY: &str = "/var/tmp";
+/// The files can hold passwords and tokens.
+pub(super) const PRIVATE_MODE: u32 = 0o600;
+const STANDARD_INPUT: &str = "-";
+
+/// One file that may be installed.
+#[derive(Debug)]
+pub(super) struct Candidate {
+    pub(super) kind: Kind,
+    /// Where it would be installed.
+    pub(super) target: PathBuf,
+    /// The contents of the target, or `None` if it does not exist.
+    pub(super) old: Option<Vec<u8>>,
+    /// The contents of the copy.
+    pub(super) new: Vec<u8>,
+    pub(super) copy: PathBuf,
+    /// True if it comes from a pipe, whose writer may have failed halfway.
+    is_streamed: bool,
+}
+
+impl Candidate {
+    pub(super) fn differs(&self) -> bool {
+        self.old.as_deref().unwrap_or_default() != self.new
+    }
+}
+
+/// The candidates of a run, with the rules first.
+#[derive(Debug)]
+pub(crate) struct Candidates {
+    directory: PathBuf,
+    pub(super) files: Vec<Candidate>,
+    editor: Option<String>,
+}
+
+/// The contents of a source, and whether that is a pipe.
+type Input = (Vec<u8>, bool);
+
+impl Candidates {
+    /// Copies the sources to a new private directory. For an edit, those are the installed files.
+    pub(crate) fn copy(sources: &Sources) -> Result<Self, CandidateError> {
+        if [&sources.rules, &sources.options]
+            .iter()
+            .all(|path| path.as_deref() == Some(STANDARD_INPUT.as_ref()))
+        {
+            return Err(CandidateError::InputUsedTwice);
+        }
+        let read =
+            |kind, path: &Option<PathBuf>| path.as_deref().map(|path| read_source(kind, path)).transpose();
+        let (rules, options) = (read(Kind::Rules, &sources.rules)?, read(Kind::Options, &sources.options)?);
+        let rules_file = host::rules_file(options.as_ref().map(|(bytes, _)| bytes.as_slice()))?;
+        let editor = sources.edit.map(|_| editor::select()).transpose()?;
+
+        let mut candidates = Self { directory: create_directory()?, files: Vec::new(), editor };
+        let added = candidates.add(Kind::Rules, rules_file, rules, sources.edit).and_then(|()| {
+            candidates.add(Kind::Options, Some(options_file::PATH.into()), options, sources.edit)
+        });
+        match added {
+            Ok(()) => Ok(candidates),
+            Err(e) => {
+                candidates.discard();
+                Err(e)
+            }
+        }
+    }
+
+    fn add(
+        &mut self,
+        kind: Kind,
+        target: Option<PathBuf>,
+        input: Option<Input>,
+        edit: Option<Selection>,
+    ) -> Result<(), CandidateError> {
+        if input.is_none() && !edit.is_some_and(|selection| selection.includes(kind)) {
+            return Ok(());
+        }
+
+        let target = target.ok_or(CandidateError::NoRulesFile)?;
+        let old = read_installed(&target)?;
+        let (new, is_streamed) = input.unwrap_or_else(|| (old.clone().unwrap_or_default(), false));
+        let copy = self.directory.join(kind.name());
+        file::replace_file(&copy, &new, PRIVATE_MODE).map_err(CandidateError::io("write", &copy))?;
+
+        self.files.push(Candidate { kind, target, old, new, copy, is_streamed });
+        Ok(())
+    }
+
+    /// Lets the admin edit the copies. Even after an error, [`Self::differ`] tells whether there is an edit to keep.
+    pub(crate) fn edit(&mut self) -> Result<(), CandidateError> {
+        let Some(editor) = &self.editor else { return Ok(()) };
+        let result = editor::run(editor, &Vec::from_iter(self.files.iter().map(|file| file.copy.as_path())));
+        for candidate in &mut self.files {
+            // An unreadable copy counts as an edit.
+            candidate.new.push(0);
+            candidate.new = read_source_bytes(candidate.kind, &candidate.copy)?;
+        }
+        result?;
+
+        if let Some(empty) = self.files.iter().find(|file| file.differs() && file.new.trim_ascii().is_empty())
+        {
+            return Err(CandidateError::Empty(empty.kind.name()));
+        }
+        if let [rules, options] = &self.files[..] {
+            if host::rules_file(Some(&options.new))?.as_ref() != Some(&rules.target) {
+                return Err(CandidateError::MovedRulesFile);
+            }
+        }
+        self.check_targets()
+    }
+
+    /// Fails if another program has changed one of the installed files since they were copied.
+    pub(crate) fn check_targets(&self) -> Result<(), CandidateError> {
+        for Candidate { target, old, .. } in &self.files {
+            if read_installed(target)? != *old {
+                return Err(CandidateError::Changed(target.clone()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns true if a copy no longer has the contents that would be installed.
+    pub(crate) fn have_changed(&self) -> bool {
+        self.files.iter().any(|candidate| file::read(&candidate.copy).ok().as_ref() != Some(&candidate.new))
+    }
+
+    /// Returns true if an installation would change a file.
+    pub(crate) fn differ(&self) -> bool {
+        self.files.iter().any(Candidate::differs)
+    }
+
+    pub(crate) fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    pub(crate) fn paths(&self) -> Vec<PathBuf> {
+        self.files.iter().map(|candidate| candidate.copy.clone()).collect()
+    }
+
+    pub(crate) fn origin(&self) -> Origin {
+        let has_streamed_rules = self.files.iter().any(|file| file.kind == Kind::Rules && file.is_streamed);
+        if has_streamed_rules { Origin::Stream } else { Origin::Copy }
+    }
+
+    /// Returns true if the copies may be the only place that has the change.
+    pub(crate) fn are_originals(&self) -> bool {
+        self.editor.is_some() || self.files.iter().any(|file| file.is_streamed)
+    }
+
+    /// Iterates over the names of the streams that end within a line.
+    pub(crate) fn unterminated(&self) -> impl Iterator<Item = &'static str> {
+        let streams = self.files.iter().filter(|file| file.is_streamed && file.differs());
+        streams.filter(|file| !file.new.ends_with(b"\n")).map(|file| file.kind.name())
+    }
+
+    /// Returns the command that tests and installs the copies.
+    pub(crate) fn command(&self) -> String {
+        command_for(self.files.iter().map(|candidate| (candidate.kind, candidate.copy.clone())))
+    }
+
+    /// Deletes the copies, with any backups that the editor has put beside them. A leftover is still private.
+    pub(crate) fn discard(&self) {
+        for name in file::list_dir(&self.directory).into_iter().flatten() {
+            _ = file::remove(self.directory.join(name));
+        }
+        _ = file::remove_dir(&self.directory);
+    }
+}
+
+/// Returns the command that tests and installs these files.
+pub(super) fn command_for(files: impl IntoIterator<Item = (Kind, PathBuf)>) -> String {
+    let options = files.into_iter().map(|(kind, path)| format!("--{} {}", kind.name(), shell::path(path)));
+    iter::once("lvs-apply".to_owned()).chain(options).collect::<Vec<_>>().join(" ")
+}
+
+/// Creates a directory with mode 0700.
+fn create_directory() -> Result<PathBuf, CandidateError> {
+    let parent = if Path::new(PARENT_DIRECTORY).is_dir() { PARENT_DIRECTORY.into() } else { env::temp_dir() };
+    let created = nix::unistd::mkdtemp(&parent.join("lvs-apply.XXXXXX"));
+    created.map_err(|e| CandidateError::io("create a directory in", &parent)(e.into()))
+}
+
+fn read_source(kind: Kind, path: &Path) -> Result<Input, CandidateError> {
+    let bytes = read_source_bytes(kind, path)?;
+    if bytes.trim_ascii().is_empty() {
+        return Err(CandidateError::Empty(kind.name()));
+    }
+    Ok((bytes, path == Path::new(STANDARD_INPUT) || !path.is_file()))
+}
+
+fn read_source_bytes(kind: Kind, path: &Path) -> Result<Vec<u8>, CandidateError> {
+    if path == Path::new(STANDARD_INPUT) {
+        let bytes = file::read_limited(io::stdin(), kind.max_bytes());
+        return bytes.map_err(|e| CandidateError::Unreadable("standard input".into(), e));
+    }
+    file::read_input(path, kind.max_bytes()).map_err(|e| CandidateError::Unreadable(path.to_owned(), e))
+}
+
+/// Returns the contents of an installed file, or `None` if it does not exist.
+pub(super) fn read_installed(path: &Path) -> Result<Option<Vec<u8>>, CandidateError> {
+    match file::read(path) {
+        Err(e) if e.kind() == ErrorKind::NotFound => Ok(None),
+        result => result.map(Some).map_err(CandidateError::io("read", path)),
+    }
+}
