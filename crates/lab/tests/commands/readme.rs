@@ -2,7 +2,9 @@
 
 use lab::fixtures::example_cluster::{ExampleCluster, FILE, Side};
 use lab::fixtures::manual::{block, follow, strict_shell};
-use lab::fixtures::readme_setup::{ADD_SERVER_BLOCK, DIRECTOR_BLOCK, FAST_RECIPE, RULES_FILE, SERVER_BLOCK};
+use lab::fixtures::readme_setup::{
+    DIRECTOR_BLOCK, FAST_RECIPE, RULES_FILE, SERVER_BLOCK, add_server_command,
+};
 use lab::fixtures::units::OPTIONS_FILE;
 use lab::{SECONDS, wait};
 
@@ -28,7 +30,7 @@ fn readme_builds_a_cluster_and_deploys_without_loss() {
     expect_servers(&client, &["r109", "r110"]);
 
     for director in [&backup, &master] {
-        follow(&director.host, &block(ADD_SERVER_BLOCK));
+        follow(&director.host, &add_server_command());
     }
     expect_servers(&client, &["r108", "r109", "r110"]);
 

@@ -8,8 +8,8 @@ use lab::fixtures::example_cluster::{CONFIG, VIP};
 use lab::fixtures::manual::{between, block};
 use lab::fixtures::programs;
 use lab::fixtures::readme_setup::{
-    FAIL_OPEN_OPTIONS, FAST_SERVICE, RESET_OPTION, RULES_FILE, STICKY_OPTION, fast_options, fast_tuning,
-    readme_options,
+    FAIL_OPEN_OPTIONS, FAST_SERVICE, RULES_FILE, STICKY_OPTION, fast_options, fast_tuning, readme_options,
+    replace_reset_option,
 };
 
 const DEFAULT_TIMEOUT_SECONDS: usize = 3;
@@ -120,7 +120,7 @@ impl Setup {
         let twins = Self::twins();
         Self {
             name: "fail_open",
-            tcpcheck_options: twins.tcpcheck_options.replace(RESET_OPTION, FAIL_OPEN_OPTIONS),
+            tcpcheck_options: replace_reset_option(&twins.tcpcheck_options, FAIL_OPEN_OPTIONS),
             ..twins
         }
     }

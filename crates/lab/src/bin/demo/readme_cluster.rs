@@ -7,7 +7,8 @@ use lab::cluster::Plan;
 use lab::fixtures::example_cluster::{FILE, VIP};
 use lab::fixtures::manual::{block, commands, needs_systemd};
 use lab::fixtures::readme_setup::{
-    ADD_SERVER_BLOCK, DIRECTOR_BLOCK, RULES_FILE, SERVER_BLOCK, Variant, start_units,
+    DIRECTOR_BLOCK, EDIT_BLOCK, NEW_SERVER_BLOCK, RULES_FILE, SERVER_BLOCK, Variant, add_server_command,
+    start_units,
 };
 use lab::fixtures::units::OPTIONS_FILE;
 use lab::{Host, SECONDS};
@@ -97,7 +98,9 @@ fn add_server(sim: &mut Simulation<'_>) {
     run(sim.console, Verbosity::Details, &server, SERVER_BLOCK);
     let begin = clock::now();
     for (director, level) in sim.cluster.directors.iter().rev().zip([Verbosity::Steps, Verbosity::Details]) {
-        run(sim.console, level, &director.host, ADD_SERVER_BLOCK);
+        let shown =
+            format!("{}    # add: {}", block(EDIT_BLOCK).trim_end(), block(NEW_SERVER_BLOCK).trim_end());
+        apply(sim.console, level, &director.host, (&shown, &add_server_command()), 0);
     }
     let served_at = sim.watch(START_TIMEOUT, |sim| {
         sim.clients[0].between(begin, clock::now()).by_server().contains_key(server.name())
@@ -108,19 +111,23 @@ fn add_server(sim: &mut Simulation<'_>) {
 fn change_configuration(sim: &Simulation<'_>) {
     sim.console.step("A mistyped VIP is refused, and a new health page is applied");
     let (master, backup) = (&sim.cluster.directors[0].host, &sim.cluster.directors[1].host);
-    let options = backup.read(OPTIONS_FILE);
-    backup.write(OPTIONS_FILE, &options.replace(&format!("--vip {VIP}"), "--vip 192.168.15.11"));
-    apply(sim.console, Verbosity::Steps, backup, 1);
+    let edit = |level, host, (old, new): (&str, &str), status| {
+        let shown = format!("lvs-apply --edit options    # change {old} to {new}");
+        let command = format!("EDITOR='sed -i \"s|{old}|{new}|\"' lvs-apply --edit options");
+        apply(sim.console, level, host, (&shown, &command), status);
+    };
+
+    edit(Verbosity::Steps, backup, (&format!("--vip {VIP}"), "--vip 192.168.15.11"), 1);
     for (host, level) in [(backup, Verbosity::Steps), (master, Verbosity::Details)] {
-        host.write(OPTIONS_FILE, &options.replace("/healthz", "/ready"));
-        apply(sim.console, level, host, 0);
+        edit(level, host, ("/healthz", "/ready"), 0);
     }
 }
 
-/// Runs `lvs-apply`, and prints its failed tests and its success at `level`. Panics unless it exits with `status`.
-fn apply(console: &Console, level: Verbosity, host: &Host, status: i32) {
-    console.prompt(level, host, "lvs-apply --strict");
-    let output = host.run("lvs-apply --strict");
+/// Shows one form of an `lvs-apply` command, and runs another, whose editor is a script. Prints its failed tests and its
+/// success at `level`. Panics unless it exits with `status`.
+fn apply(console: &Console, level: Verbosity, host: &Host, (shown, command): (&str, &str), status: i32) {
+    console.prompt(level, host, shown);
+    let output = host.sh(command);
     assert_eq!(output.status, status, "{output}");
     for line in output.stdout.lines() {
         let is_result = line.contains("FAILED") || line == "Applied.";
