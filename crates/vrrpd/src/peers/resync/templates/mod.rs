@@ -9,9 +9,12 @@
 //! 3. On a former master, a template cannot expire while it controls connections. Copies replace those.
 //! 4. The stale template gets a timeout of one second. Once it has expired, the master's record replaces it.
 //!
+//! [`corrections`] decides on the records of steps 2 to 4, and [`repair`] does the I/O.
+//!
 //! Rounds repeat until one finds nothing. A record from the master during that second renews the stale
 //! template, so the master limits how often its kernel sends them (`kernel::refresh_period`).
 
+mod corrections;
 mod ledger;
 mod repair;
 mod rounds;

@@ -6,17 +6,16 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
-use lvs_core::ipvs::connection::{Connection, parse};
-use lvs_core::ipvs::wire::sync::tcp_state;
 use lvs_core::rate_limit::RateLimiter;
 use lvs_core::sys::clock;
 use lvs_core::sys::socket::multicast::MulticastSender;
 use lvs_core::time::{Time, earliest};
 
+use super::corrections::{Corrections, corrections, updated};
 use super::ledger::Ledger;
 use super::rounds::{Reason, Rounds};
 use super::services::correctable;
-use crate::peers::kernel::listing::{Listing, split_origin};
+use crate::peers::kernel::listing::Listing;
 use crate::peers::kernel::record::{self, Record};
 use crate::peers::resync::cpu_budget::{CpuBudget, PERIODIC_BURST, URGENT_BURST, cpu_time};
 use crate::peers::resync::role::Plan;
@@ -208,22 +207,11 @@ impl Repair {
 
     /// Lets the stale templates of the last batch expire.
     fn correct_batch(&mut self) {
-        let (mut records, mut replacements) = (Vec::new(), Vec::new());
-        for line in self.batch.drain(..) {
-            let (line, is_local) = split_origin(&line);
-            let Some(entry) = parse(&line) else { continue };
-            if entry.protocol != "TCP" || !self.services.contains(&entry.virtual_service) {
-                continue;
-            }
-            if entry.client.port == 0 {
-                replacements.extend(self.ledger.on_listed(&entry));
-            } else if is_local && self.ledger.contradiction(&entry).is_some() {
-                records.extend(detach(&entry).into_iter().flatten());
-            }
-        }
+        let Corrections { immediate, replacements } =
+            corrections(&mut self.ledger, &self.services, &self.batch);
+        self.batch.clear();
 
-        records.extend(replacements.iter().map(|record| record.with_timeout(1)));
-        self.send(records);
+        self.send(immediate);
         if !replacements.is_empty() {
             self.rounds.repeat();
             self.expiring.push_back((clock::now() + EXPIRY_TIME, replacements));
@@ -232,8 +220,7 @@ impl Repair {
 
     fn replace_oldest(&mut self) {
         let Some((_, records)) = self.expiring.pop_front() else { return };
-        // A client may have moved again meanwhile.
-        self.send(records.into_iter().map(|r| self.ledger.latest(r.client.addr, r.vip).unwrap_or(r)));
+        self.send(updated(&self.ledger, records));
     }
 
     fn end_round(&mut self, now: Time) {
@@ -259,18 +246,4 @@ impl Repair {
             let _ = self.sender.send(&message);
         }
     }
-}
-
-/// Returns the records that replace a connection with a copy that no template controls.
-///
-/// The kernel replaces an entry if an active record has another server port. Direct routing ignores that port,
-/// so the connection works at every step.
-fn detach(connection: &Connection<'_>) -> Option<[Record; 3]> {
-    let Connection { client, virtual_service, server, state, expires, .. } = *connection;
-    // The kernel reads 0 as its default timeout.
-    let timeout = u32::try_from(expires.max(1)).ok()?;
-    let copy =
-        |server, state| Some(Record::routed_tcp(client, virtual_service, server, tcp_state(state)?, timeout));
-    let other_port = Endpoint { port: server.port ^ 1, ..server };
-    Some([copy(other_port, "ESTABLISHED")?, copy(server, "ESTABLISHED")?, copy(server, state)?])
 }
