@@ -20,6 +20,11 @@ const CLIENTS: [&str; 4] = ["192.168.8.50", "2001:db8::50", "192.168.8.51", "200
 
 /// Starts two directors with persistent services. New clients get r102, because r103 has weight 0.
 fn start() -> DirectorPair {
+    start_with(VRRPD)
+}
+
+/// Like [`start`], with another command line for both daemons.
+fn start_with(vrrpd: &str) -> DirectorPair {
     let addresses = ["192.168.8.50/21", "192.168.8.51/21", "2001:db8::50/64", "2001:db8::51/64"];
     let mut pair = DirectorPair::new(["", ""], &addresses);
     for last in [102, 103] {
@@ -33,7 +38,7 @@ fn start() -> DirectorPair {
         change_server(director, "-a -w 0", 103);
     }
 
-    let pair = pair.start([&format!("{VRRPD} --priority 200"), VRRPD]);
+    let pair = pair.start([&format!("{vrrpd} --priority 200"), vrrpd]);
     wait_for_sync(&pair);
     pair
 }
@@ -157,6 +162,29 @@ fn the_refresh_period_is_restored_and_that_of_the_administrator_stays() {
     wait(TIMEOUT, "the new master's refresh period", || refresh_period(first) == 5);
     restarted.stop(TIMEOUT);
     assert_eq!([first, second].map(refresh_period), [0, 5]);
+}
+
+#[test]
+fn without_the_repair_moved_clients_return_to_their_former_server() {
+    let by_option = format!("{VRRPD} --no-template-repair");
+    let by_variable = format!("env VRRPD_NO_TEMPLATE_REPAIR=1 {VRRPD}");
+    for vrrpd in [by_option, by_variable] {
+        let pair = start_with(&vrrpd);
+        let [master, backup] = &pair.directors;
+        let first = visit(&pair);
+        wait_for_sync(&pair);
+
+        move_two_clients(&pair, master);
+        assert_ne!(visit(&pair), first);
+        // The repair would take about five seconds.
+        pause(TIMEOUT);
+        assert!(is_in_sync(backup), "{vrrpd}");
+        assert_eq!(refresh_period(master), 0, "{vrrpd}");
+
+        master.power_off();
+        wait(TIMEOUT, "the failover", || holds(backup));
+        assert_eq!(visit(&pair), first, "{vrrpd}");
+    }
 }
 
 /// Removes r102, which has all clients, from the backup only. Returns the open connections.

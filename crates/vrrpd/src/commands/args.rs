@@ -224,6 +224,9 @@ pub(super) struct DaemonArgs {
     /// Do not transfer IPVS connections at a planned failover [also: VRRPD_NO_CONNECTION_HANDOVER=1]
     #[arg(long, help_heading = FAILOVER, hide_short_help = true)]
     pub(super) no_connection_handover: bool,
+    /// Do not correct the backup's persistence templates after sticky clients have moved [also: VRRPD_NO_TEMPLATE_REPAIR=1]
+    #[arg(long, help_heading = FAILOVER, hide_short_help = true)]
+    pub(super) no_template_repair: bool,
     /// BIRD's control socket, for track_bfd [default: /run/bird/bird.ctl, else /run/bird.ctl]
     #[arg(long, value_name = "PATH", help_heading = FILE, hide_short_help = true)]
     pub(super) bird_socket: Option<PathBuf>,

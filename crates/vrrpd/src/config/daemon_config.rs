@@ -69,6 +69,8 @@ pub struct DaemonConfig {
     pub split_brain: split_brain_mode::Mode,
     /// If true, a planned failover does not transfer IPVS connections.
     pub no_connection_handover: bool,
+    /// If true, connection sync does not correct stale persistence templates.
+    pub no_template_repair: bool,
     /// Where the dump files are written.
     pub dump_files: DumpFiles,
     /// The configured values for keepalived.json: an object with the name of each instance as a key.

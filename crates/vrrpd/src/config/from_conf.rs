@@ -69,6 +69,7 @@ pub fn from_keepalived_conf(parsed: &Parsed) -> DaemonConfig {
         },
         split_brain: split_brain_mode::Mode::default(),
         no_connection_handover: false,
+        no_template_repair: false,
     }
 }
 

@@ -60,6 +60,7 @@ fn global_section(config: &DaemonConfig) -> Section {
         compatibility: _,
         split_brain: _,
         no_connection_handover: _,
+        no_template_repair: _,
         origin: _,
         findings: _,
         static_config,

@@ -52,6 +52,7 @@ impl<S: ConfigSource> Daemon<S> {
             NetworkIo::open(config.garp_intervals.clone()).map_err(|e| StartError::io("open sockets", &e))?;
         check_interfaces(&config, &network.host, |_| false)?;
         vip_subnets::log_warnings(&config, &network.host);
+        let disabled = peers::DisabledFeatures::of(&config);
         network.link_delays.set(config.link_delays);
         let mut vrid_locks = VridLocks::default();
         vrid_locks.take(config.instances.iter())?;
@@ -61,7 +62,7 @@ impl<S: ConfigSource> Daemon<S> {
 
         let opened = (|| {
             let runtime = DaemonRuntime::new(control, Response::of, clock::now())?;
-            let (poll, handover) = (Poll::new()?, Handover::new(config.no_connection_handover)?);
+            let (poll, handover) = (Poll::new()?, Handover::new(disabled)?);
             let split_brain = Detector::new(config.split_brain)?;
             poll.add(&split_brain, Wakeup::SplitBrain.token(), Interest::Read)?;
             poll.add(&runtime, Wakeup::Runtime.token(), Interest::Read)?;

@@ -25,7 +25,7 @@ use super::kernel::sync_daemon_roles::SyncDaemons;
 use super::kernel::{refresh_period, sync_threshold};
 use super::resync::{Plan, Resync};
 use super::services::ServiceCache;
-use crate::config::Balanced;
+use crate::config::{Balanced, DaemonConfig};
 use crate::host::snapshot::HostSnapshot;
 use crate::host::sockets::network_io::NetworkIo;
 use crate::instance::Instance;
@@ -35,6 +35,22 @@ use crate::protocol::event::{self as router, State};
 const REVIEW_INTERVAL: Duration = Duration::from_secs(2);
 /// Many instances often change state together, and share the review that follows.
 const REVIEW_DELAY: Duration = Duration::from_millis(10);
+
+/// The features that the daemon's options turn off. They cannot change while it runs.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct DisabledFeatures {
+    /// Connections move only through `lvs_sync_daemon`.
+    pub handover: bool,
+    /// Stale persistence templates are not corrected.
+    pub template_repair: bool,
+}
+
+impl DisabledFeatures {
+    /// Returns the features that a configuration turns off.
+    pub fn of(config: &DaemonConfig) -> Self {
+        Self { handover: config.no_connection_handover, template_repair: config.no_template_repair }
+    }
+}
 
 /// Coordinates the connection handover and the connection sync of all instances.
 pub struct Handover {
@@ -46,15 +62,15 @@ pub struct Handover {
     daemons: SyncDaemons,
     resync: Resync,
     comparison: Comparison,
-    is_disabled: bool,
+    disabled: DisabledFeatures,
 }
 
 impl Handover {
-    /// Creates an idle coordinator. With `is_disabled`, connections move only through `lvs_sync_daemon`.
+    /// Creates an idle coordinator.
     ///
     /// # Errors
     /// Fails if the process is out of file descriptors.
-    pub fn new(is_disabled: bool) -> io::Result<Self> {
+    pub fn new(disabled: DisabledFeatures) -> io::Result<Self> {
         Ok(Self {
             machine: Machine::default(),
             driver: Driver::new()?,
@@ -63,8 +79,8 @@ impl Handover {
             quiescer: Quiescer::default(),
             daemons: SyncDaemons::default(),
             resync: Resync::default(),
-            comparison: Comparison::new(is_disabled),
-            is_disabled,
+            comparison: Comparison::new(disabled.handover),
+            disabled,
         })
     }
 
@@ -100,7 +116,7 @@ impl Handover {
 
     /// Returns the state of the least prepared instance, or `None` if no instance has load-balanced services.
     pub fn status(&self, instances: &[Instance], host: &HostSnapshot, now: Time) -> Option<HandoverStatus> {
-        self.machine.status(self.is_disabled, &self.facts(instances, host, now))
+        self.machine.status(self.disabled.handover, &self.facts(instances, host, now))
     }
 
     /// Returns how the other directors compare with this one, or `None` without `tcpcheck watch --rules`.
@@ -257,7 +273,9 @@ impl Handover {
         if self.resync.deadline.is_some_and(|due| due <= now) {
             // During a takeover or a split brain, the other director may have the newer state.
             let is_stale = |i: &Instance| self.machine.receiver.is_taking_over(i) || has_conflict(i);
-            let plan = Plan::new(self.daemons.config(), instances, is_stale, &network.host);
+            let repairs_templates = !self.disabled.template_repair;
+            let plan =
+                Plan::new(self.daemons.config(), repairs_templates, instances, is_stale, &network.host);
             self.resync.apply(plan, || self.services.site(instances, &network.host), now);
         }
     }
@@ -271,7 +289,7 @@ impl Handover {
     }
 
     fn is_enabled(&self) -> bool {
-        !self.is_disabled && Path::new(IPVS).exists()
+        !self.disabled.handover && Path::new(IPVS).exists()
     }
 
     fn refresh(&mut self, instances: &[Instance], host: &HostSnapshot, now: Time) {

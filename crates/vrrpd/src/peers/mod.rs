@@ -19,7 +19,7 @@ mod sync_target;
 mod threads;
 
 pub use comparison::DrainMessage;
-pub use coordinator::Handover;
+pub use coordinator::{DisabledFeatures, Handover};
 pub use handover::from_keepalived::KeepalivedHandover;
 pub use handover::killed_master::settle;
 pub use handover::machine::{Departure, HandoverEvent};

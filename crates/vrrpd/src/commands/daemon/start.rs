@@ -30,6 +30,7 @@ struct CliConfigSource {
     follow_checks: bool,
     split_brain: Option<Mode>,
     no_connection_handover: bool,
+    no_template_repair: bool,
     bird_socket: Option<PathBuf>,
 }
 
@@ -54,8 +55,8 @@ impl ConfigSource for CliConfigSource {
             config.follow_checks();
         }
         config.split_brain = self.split_brain.map_or_else(Mode::from_env, Ok)?;
-        config.no_connection_handover = self.no_connection_handover
-            || std::env::var_os("VRRPD_NO_CONNECTION_HANDOVER").is_some_and(|value| value == "1");
+        config.no_connection_handover = self.no_connection_handover || is_set("VRRPD_NO_CONNECTION_HANDOVER");
+        config.no_template_repair = self.no_template_repair || is_set("VRRPD_NO_TEMPLATE_REPAIR");
         config.tracked.bird_socket.clone_from(&self.bird_socket);
         Ok(config)
     }
@@ -77,6 +78,11 @@ impl ConfigSource for CliConfigSource {
     }
 }
 
+/// Returns true if an environment variable has the value 1.
+fn is_set(variable: &str) -> bool {
+    std::env::var_os(variable).is_some_and(|value| value == "1")
+}
+
 pub(in crate::commands) fn daemon(run: DaemonArgs) -> ExitCode {
     if let Some(status) = pid1_init::start() {
         return ExitCode::from(status);
@@ -95,6 +101,7 @@ pub(in crate::commands) fn daemon(run: DaemonArgs) -> ExitCode {
         follow_checks: run.follow_checks,
         split_brain: run.split_brain,
         no_connection_handover: run.no_connection_handover,
+        no_template_repair: run.no_template_repair,
         bird_socket: run.bird_socket,
     };
 

@@ -18,7 +18,7 @@ use crate::config::DaemonConfig;
 use crate::host::sockets::network_io::NetworkIo;
 use crate::instance::{Instance, OwnerId};
 use crate::peers::services::Services;
-use crate::peers::{Departure, Handover, HandoverEvent};
+use crate::peers::{Departure, DisabledFeatures, Handover, HandoverEvent};
 use crate::protocol::event::State;
 
 /// The pauses between the passes over a small table once the VIPs are removed. A next master that did not take part in
@@ -46,7 +46,7 @@ impl KeepalivedHandover {
         let is_master = |at: &usize| !addresses([&instances[*at].spec]).is_disjoint(vips);
         let masters: Vec<usize> = (0..instances.len()).filter(is_master).collect();
         let (mut handover, mut network) =
-            (Handover::new(false)?, NetworkIo::open(config.garp_intervals.clone())?);
+            (Handover::new(DisabledFeatures::default())?, NetworkIo::open(config.garp_intervals.clone())?);
         handover.configure(config.sync_daemon.clone(), config.balanced.clone(), &instances);
         handover.services.latest = Services::read(handover.services.site(&instances, &network.host))?.into();
         handover.driver.rereads_services = false;

@@ -24,6 +24,8 @@ pub(in crate::peers) struct Plan {
     pub(super) is_backup: bool,
     /// The VIPs that this node is a backup for, and does not hold.
     pub(super) standby_vips: BTreeSet<IpAddr>,
+    /// False with `--no-template-repair`.
+    pub(super) repairs_templates: bool,
 }
 
 /// The connections that this node forwards itself.
@@ -51,6 +53,7 @@ impl Plan {
     /// `is_stale` returns true for a master whose connections must not be sent.
     pub(in crate::peers) fn new(
         config: Option<&SyncDaemon>,
+        repairs_templates: bool,
         instances: &[Instance],
         is_stale: impl Fn(&Instance) -> bool,
         host: &HostSnapshot,
@@ -79,6 +82,7 @@ impl Plan {
             is_backup,
             standby_vips: if is_backup { standby_vips(&current) } else { BTreeSet::new() },
             scope: if is_master { Some(scope) } else { None },
+            repairs_templates,
             target,
         })
     }

@@ -171,7 +171,7 @@ impl Worker {
             sending.master.expire_peers(now);
             self.send_control(Message::Heartbeat { sequence: sending.sequence }, &mut sending.sequence);
         }
-        if is_heartbeat_due && now >= sending.next_reading {
+        if self.plan.repairs_templates && is_heartbeat_due && now >= sending.next_reading {
             let before = cpu_time();
             // The previous decision stays. A transfer reports a lasting error.
             let _ = self.review_refresh_period();

@@ -33,6 +33,7 @@ const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 pub(in crate::peers::resync) struct Repair {
     target: SyncTarget,
     sender: MulticastSender,
+    /// The VIPs whose services may be corrected. Without any, the repair stays inactive.
     standby_vips: BTreeSet<IpAddr>,
     services: BTreeSet<Endpoint>,
     master: Option<SocketAddr>,
@@ -52,7 +53,7 @@ impl Repair {
         Ok(Self {
             target: plan.target.clone(),
             sender: plan.target.local_sender()?,
-            standby_vips: plan.standby_vips.clone(),
+            standby_vips: if plan.repairs_templates { plan.standby_vips.clone() } else { BTreeSet::new() },
             services: BTreeSet::new(),
             master: None,
             ledger: Ledger::default(),
