@@ -158,7 +158,139 @@ pub(super) fn check_other_servers(others: &[(ServiceKey, ServerState)]) -> Resul
 
 #[cfg(test)]
 mod tests {
+    use lvs_core::addr::Family;
+    use lvs_core::ipvs::table::{Forward, Protocol, Server, Service, ServiceEntry};
+    use lvs_protocol::tcpcheck;
+
     use super::*;
+
+    const VIP: [u8; 4] = [10, 0, 0, 100];
+    const MARK: ServiceKey = ServiceKey::Mark { mark: 7, family: Family::Inet };
+
+    fn web() -> ServiceKey {
+        ServiceKey::tcp(VIP, 80)
+    }
+
+    fn server(last: u8) -> Endpoint {
+        Endpoint::new([10, 0, 0, last], 80)
+    }
+
+    fn selection(names: &[&str]) -> Vec<Drained> {
+        names.iter().map(|name| name.parse().unwrap()).collect()
+    }
+
+    /// Returns a table whose service `web` has the servers 1 and 2.
+    fn table(scheduler: &str, persistence: Option<u32>) -> Table {
+        let mut entry = ServiceEntry::new(Service { persistence, ..Service::new(scheduler, Family::Inet) });
+        entry.servers.extend([1, 2].map(|last| (server(last), Server::new(Forward::Route, 1))));
+        Table { services: [(web(), entry)].into() }
+    }
+
+    /// Returns the status of a service whose only server is the drained server 1.
+    fn status(quorum: bool, up: bool, removed: bool) -> Status {
+        let address = server(1).to_string();
+        let servers = vec![tcpcheck::Server { address, up, removed, drained: true, ..Default::default() }];
+        let service = tcpcheck::Service { quorum, servers, ..Default::default() };
+        Status { services: vec![service], ..Status::default() }
+    }
+
+    #[test]
+    fn shared_evacuation_needs_the_vip_on_an_arp_interface_of_a_real_server() {
+        let (own, vip) = (server(1).addr, IpAddr::from(VIP));
+        let directed = DirectedVips::new(&status(true, true, false));
+        let entries = [(web(), server(1))].into();
+        let master = LocalVips::new([own, vip].into(), [own, vip].into());
+        let backup = LocalVips::new([own, vip].into(), [own].into());
+
+        assert!(directed.require_all(&entries, &master, true).is_ok(), "other instances do not matter");
+        let result = directed.require_all(&entries, &backup, false);
+        assert!(matches!(result, Err(Refusal::VipElsewhere(found)) if found == vip), "{result:?}");
+    }
+
+    #[test]
+    fn shared_evacuation_of_a_firewall_mark_needs_the_master_of_every_instance() {
+        let directed = DirectedVips::new(&Status::default());
+        let (entries, host) = ([(MARK, server(1))].into(), LocalVips::new([].into(), [].into()));
+
+        assert!(directed.require_all(&entries, &host, false).is_ok());
+        assert!(matches!(directed.require_all(&entries, &host, true), Err(Refusal::MarkElsewhere(MARK))));
+    }
+
+    #[test]
+    fn evacuated_host_covers_its_ports_but_a_port_does_not_cover_its_host() {
+        let evacuated = vec!["10.0.0.1".to_owned(), "10.0.0.2:80".to_owned()];
+        let status = Status { evacuated, ..Status::default() };
+
+        assert!(are_evacuated(&status, &selection(&["10.0.0.1", "10.0.0.1:443", "10.0.0.2:80"])));
+        for other in ["10.0.0.2", "10.0.0.2:443", "10.0.0.3"] {
+            assert!(!are_evacuated(&status, &selection(&["10.0.0.1", other])), "{other}");
+        }
+    }
+
+    #[test]
+    fn firewall_mark_has_no_vip() {
+        assert_eq!(vips_of(&[(web(), server(1)), (MARK, server(1))].into()), [IpAddr::from(VIP)].into());
+    }
+
+    #[test]
+    fn udp_entry_has_flows() {
+        let udp = ServiceKey::Addr { protocol: Protocol::Udp, vip: Endpoint::new(VIP, 53) };
+
+        assert!(check_no_flows(&[(web(), server(1))].into()).is_ok());
+        let result = check_no_flows(&[(web(), server(1)), (udp, server(2))].into());
+        assert!(matches!(result, Err(Refusal::ReturningFlows(at, key)) if (at, key) == (server(2), udp)));
+    }
+
+    #[test]
+    fn dh_is_refused_only_while_the_kernel_has_the_server() {
+        let check = |table: Table, last| check_schedulers(&table, &[(web(), server(last))].into());
+
+        assert!(matches!(check(table("dh", None), 1), Err(Refusal::NoFallback(..))));
+        assert!(check(table("dh", None), 3).is_ok());
+        assert!(check(table("sh", None), 1).is_ok());
+        assert!(check(Table::default(), 1).is_ok());
+    }
+
+    #[test]
+    fn service_without_its_quorum_needs_a_server_that_is_up_and_in_the_table() {
+        let check = |status: Status, name| check_quorum(&status, &selection(&[name]));
+
+        for name in ["10.0.0.1", "10.0.0.1:80"] {
+            assert!(matches!(check(status(false, true, false), name), Err(Refusal::Needed(..))), "{name}");
+        }
+        assert!(check(status(false, true, false), "10.0.0.2").is_ok(), "another server");
+        assert!(check(status(true, true, false), "10.0.0.1").is_ok(), "the service has its quorum");
+        assert!(check(status(false, false, false), "10.0.0.1").is_ok(), "the server is down");
+        assert!(check(status(false, true, true), "10.0.0.1").is_ok(), "the server is removed");
+    }
+
+    #[test]
+    fn persistent_entries_are_all_servers_of_persistent_services() {
+        assert_eq!(
+            persistent_entries(&table("rr", Some(60))),
+            [(web(), server(1)), (web(), server(2))].into()
+        );
+        assert_eq!(persistent_entries(&table("rr", None)), TableEntries::new());
+    }
+
+    #[test]
+    fn other_server_is_at_risk_only_with_weight_0_and_sticky_clients() {
+        let check = |weight, persistent| {
+            let state = ServerState {
+                endpoint: server(2),
+                server: Server::new(Forward::Route, weight),
+                active: 1,
+                inactive: 1,
+                persistent,
+                stats: Default::default(),
+            };
+            check_other_servers(&[(web(), state)])
+        };
+
+        assert!(matches!(check(0, 1), Err(Refusal::MovesOthers(..))));
+        assert!(check(0, 0).is_ok());
+        assert!(check(1, 1).is_ok());
+    }
 
     #[test]
     fn only_the_loss_of_a_vip_fails() {
