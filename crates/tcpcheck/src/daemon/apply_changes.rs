@@ -12,6 +12,7 @@ use super::Daemon;
 use crate::checks::outcome::Reason;
 use crate::compat::log_lines;
 use crate::control::status_json::silent_vip;
+use crate::monitor::effects::{Changes, Reports};
 use crate::monitor::event::{Event, EventKind};
 use crate::scale_out::announce_interface::Announcer;
 use crate::table::{HostState, KernelTable, WantedTable};
@@ -29,7 +30,8 @@ impl Daemon {
     pub(crate) fn apply_changes(&mut self, now: Time) {
         self.debounce.written(now);
         self.monitor.advance_reset_timers(now);
-        let wanted = self.monitor.settle().map(|(desired, gone)| {
+        let Changes { services, is_unsaved, mut reports } = self.monitor.settle();
+        let wanted = services.map(|(desired, gone)| {
             let host = self.host_state(&desired);
             WantedTable::build(&self.monitor, desired, gone, &host)
         });
@@ -48,7 +50,7 @@ impl Daemon {
             printed = self.notify.prints_table().then(|| (wanted.services.clone(), wanted.gone.clone()));
             self.write_table(wanted, now);
         }
-        self.update_sysctls(now);
+        reports.reset_notes.extend(self.update_sysctls(now));
 
         if vips_changed {
             self.announce(now);
@@ -56,27 +58,15 @@ impl Daemon {
         if has_services {
             self.publish_served(now);
         }
-        if self.monitor.take_unsaved() {
+        if is_unsaved {
             self.save_state(now);
         }
 
         self.notify.print_table(printed, || self.monitor.table());
-        let notify = &mut self.notify;
-        self.monitor.take_first_passes(|monitor, event| {
-            notify.report(monitor.config(), monitor.services(), event, now);
-        });
-        let events = self.monitor.take_events();
-        events.iter().for_each(|event| self.report(event, now));
-        for line in self.monitor.take_reset_notes() {
-            log::info!("{line}");
-        }
-        if self.args.compatibility().logs_keepalived_lines() {
-            // These come last, so that they are the ones that a full log queue drops.
-            let lines = events.iter().flat_map(|event| log_lines::of_event(&self.monitor, event));
-            lines.for_each(|line| keepalived_line(format_args!("{line}")));
-        }
+        let has_events = !reports.events.is_empty();
+        self.report_all(reports, now);
 
-        if has_services || !events.is_empty() {
+        if has_services || has_events {
             self.update_systemd();
         }
     }
@@ -129,6 +119,28 @@ impl Daemon {
             host.read_kernel(&self.monitor, desired);
         }
         host
+    }
+
+    /// Logs and notifies. The table must already have the changes.
+    fn report_all(&mut self, reports: Reports, now: Time) {
+        let Reports { first_passes, events, reset_notes } = reports;
+        for id in first_passes {
+            let event = self.monitor.first_pass_event(id);
+            self.notify.report(self.monitor.config(), self.monitor.services(), &event, now);
+        }
+        for event in &events {
+            self.report(event, now);
+        }
+        for line in reset_notes {
+            log::info!("{line}");
+        }
+
+        if self.args.compatibility().logs_keepalived_lines() {
+            // These come last, so that they are the ones that a full log queue drops.
+            for line in events.iter().flat_map(|event| log_lines::of_event(&self.monitor, event)) {
+                keepalived_line(format_args!("{line}"));
+            }
+        }
     }
 
     fn report(&mut self, event: &Event, now: Time) {

@@ -10,6 +10,7 @@ use lvs_core::time::Time;
 use super::Daemon;
 use crate::checks::outcome::{Outcome, Reason};
 use crate::engine::Finished;
+use crate::monitor::effects::OutcomeEffects;
 
 impl Daemon {
     pub(super) fn handle_outcome(&mut self, mut ended: Finished) {
@@ -35,13 +36,14 @@ impl Daemon {
             Outcome::Pass { .. } => self.log_excused(ended.check, ended.at),
         }
 
-        if let Some(due) = self.monitor.observe(ended.check, ended.outcome, ended.at) {
+        let OutcomeEffects { next_attempt, standby_starts, probe_warnings } =
+            self.monitor.observe(ended.check, ended.outcome, ended.at);
+        if let Some(due) = next_attempt {
             self.engine.schedule(ended.check, due);
         }
         self.patient_checks.start_if_needed(ended.check, &self.monitor, &mut self.engine, ended.at);
-        let standbys = self.monitor.take_standby_starts();
-        self.execute(standbys);
-        for line in self.monitor.take_probe_warnings() {
+        self.execute(standby_starts);
+        for line in probe_warnings {
             log::warn!("{line}");
         }
         self.stop_awaiting_check(ended.check, ended.at);

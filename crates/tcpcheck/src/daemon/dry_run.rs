@@ -37,7 +37,7 @@ pub(crate) fn print(
         };
         monitor.defer_new_mh_services(unused, Time::ZERO);
     }
-    let (desired, gone) = monitor.settle().unwrap_or_default();
+    let (desired, gone) = monitor.settle().services.unwrap_or_default();
     let mut host = HostState {
         local_vips: local_vips.as_ref(),
         is_announcing: args.announce.is_some(),

@@ -1,9 +1,11 @@
 //! Tracks the health of every real server, and derives the desired table and the events from it.
 //!
-//! The monitor does no I/O. `observe` records check outcomes, and `settle` returns the desired services.
+//! The monitor does no I/O. `observe` records check outcomes, and `settle` derives the desired services. Both return
+//! their `effects` for the daemon to perform.
 //! An outcome passes through three stages: `check`, `server` and `service`. `lifecycle` starts and reloads all three.
 
 pub(crate) mod check;
+pub(crate) mod effects;
 pub(crate) mod event;
 mod lifecycle;
 mod server;

@@ -30,7 +30,7 @@ use crate::monitor::server::slow_start;
 use crate::monitor::service::deferred_mh_services::DeferredServices;
 use crate::monitor::service::reset_timers::ResetTimers;
 use crate::monitor::service::services::Services;
-use crate::monitor::{EngineCommand, MonitoredServer, MonitoredService};
+use crate::monitor::{MonitoredServer, MonitoredService};
 
 /// A health check with its current state and counters.
 #[derive(Debug)]
@@ -79,9 +79,8 @@ pub(crate) struct Monitor {
     pub(super) gone: BTreeSet<ServiceKey>,
     /// Owned services whose configuration blocks were skipped because of errors. They are left unchanged.
     pub(super) reserved: BTreeSet<ServiceKey>,
+    /// The events that the next `settle` returns.
     pub(super) events: Vec<Event>,
-    pub(super) probe_warnings: Vec<String>,
-    pub(super) standby_starts: Vec<EngineCommand>,
     pub(super) slow_starts: slow_start::SlowStarts,
     pub(super) reset_timers: ResetTimers,
     pub(super) latencies: Histogram,
@@ -233,11 +232,6 @@ impl Monitor {
     pub(crate) fn unsettled_checks(&self, vs: usize) -> impl Iterator<Item = u32> {
         let all = self.services()[vs].servers().flat_map(|(.., server)| server.checks());
         all.filter(|c| self.check(*c).is_some_and(|c| c.attempts.last().is_none() || !c.state.is_up()))
-    }
-
-    /// Removes and returns the pending events.
-    pub(crate) fn take_events(&mut self) -> Vec<Event> {
-        std::mem::take(&mut self.events)
     }
 
     pub(super) fn add_event(&mut self, vs: u32, kind: EventKind) {

@@ -79,13 +79,28 @@ struct Fixture {
     log: Vec<String>,
     /// The number of operations on the table so far.
     writes: usize,
+    probe_warnings: Vec<String>,
+    /// True once the monitor has requested a write of the state file.
+    is_unsaved: bool,
 }
 
 impl Fixture {
+    fn unsettled(monitor: Monitor, table: Table, now: Time) -> Self {
+        Self {
+            monitor,
+            table,
+            now,
+            log: Vec::new(),
+            writes: 0,
+            probe_warnings: Vec::new(),
+            is_unsaved: false,
+        }
+    }
+
     fn start(text: &str, found: &Table, options: Options) -> Self {
         let saved_state = SavedState::default();
         let (monitor, _) = Monitor::start(config(text), options, saved_state, found, 1, Time::ZERO);
-        let mut fixture = Self { monitor, table: found.clone(), now: Time::ZERO, log: Vec::new(), writes: 0 };
+        let mut fixture = Self::unsettled(monitor, found.clone(), Time::ZERO);
         fixture.flush();
         fixture
     }
@@ -95,7 +110,8 @@ impl Fixture {
     }
 
     fn flush(&mut self) {
-        if let Some((want, gone)) = self.monitor.settle() {
+        let changes = self.monitor.settle();
+        if let Some((want, gone)) = changes.services {
             let keys = want.services.keys().chain(&gone);
             let now = keys.filter_map(|k| self.table.services.get(k).map(|e| (*k, e.clone()))).collect();
             for op in diff(&Table { services: now }, &want, &Scope::Services(gone.clone())) {
@@ -103,7 +119,8 @@ impl Fixture {
                 self.writes += 1;
             }
         }
-        self.log.extend(self.monitor.take_events().iter().map(ToString::to_string));
+        self.is_unsaved |= changes.is_unsaved;
+        self.log.extend(changes.reports.events.iter().map(ToString::to_string));
     }
 
     /// Reports these outcomes, one second apart, for all checks of a host.
@@ -141,7 +158,8 @@ impl Fixture {
             let outcome = respond(check.servers[0], &check.key.task);
             let patient_outcome =
                 if only_slow.contains(&check.servers[0].rs) { pass() } else { outcome.clone() };
-            self.monitor.observe(number, outcome, self.now);
+            let effects = self.monitor.observe(number, outcome, self.now);
+            self.probe_warnings.extend(effects.probe_warnings);
             self.flush();
             if self.monitor.patient_timeout(number).is_some() {
                 self.monitor.observe_patient_check(number, &patient_outcome);

@@ -134,7 +134,7 @@ struct Daemon {
 
 impl Daemon {
     fn write_kernel(&mut self, now: Time) {
-        let Some((want, gone)) = self.monitor.settle() else { return };
+        let Some((want, gone)) = self.monitor.settle().services else { return };
         self.rules.publish_withheld(&self.monitor, now);
         self.reconciler.apply(want, &gone);
     }

@@ -22,25 +22,27 @@ impl Daemon {
         );
     }
 
-    /// Sets the sysctls, if that is due.
+    /// Sets the sysctls, if that is due. Returns the log lines about the grace periods that this has ended.
     ///
     /// The table must have all of the monitor's changes. Otherwise, a server that has just recovered would look drained.
-    pub(super) fn update_sysctls(&mut self, now: Time) {
-        let Some(table) = &mut self.table else { return };
+    pub(super) fn update_sysctls(&mut self, now: Time) -> Vec<String> {
+        let Some(table) = &mut self.table else { return Vec::new() };
         if table.sysctls_due().is_none_or(|due| now < due) {
-            return;
+            return Vec::new();
         }
 
         let mut unhealthy = self.monitor.unhealthy_servers();
         unhealthy.has_shared_roll = self.args.share_drains && self.monitor.is_rolling_sticky_server();
         let stranding = table.update_sysctls(&unhealthy, now);
+        let mut notes = Vec::new();
         if !stranding.is_empty() {
-            self.monitor.end_grace_periods(&stranding, table.writer().sysctls.can_flush(), now);
+            notes = self.monitor.end_grace_periods(&stranding, table.writer().sysctls.can_flush(), now);
         }
 
         // While the sysctl is on, weak evidence no longer justifies weight 0.
         if !unhealthy.suspected.is_empty() {
             self.monitor.set_keeps_bound_clients(IpvsSysctl::ExpireQuiescentTemplate.is_off());
         }
+        notes
     }
 }

@@ -9,11 +9,6 @@ use crate::config::build_checks::ServerId;
 use crate::monitor::{EngineCommand, Monitor};
 
 impl Monitor {
-    /// Removes and returns the commands that start the standbys of probes that have begun to fail.
-    pub(crate) fn take_standby_starts(&mut self) -> Vec<EngineCommand> {
-        std::mem::take(&mut self.standby_starts)
-    }
-
     /// Makes the unneeded standbys idle after a start or a reload, and returns the commands that stop them.
     pub(in crate::monitor) fn stop_unneeded_standbys(&mut self, now: Time) -> Vec<EngineCommand> {
         let mut commands = Vec::new();
@@ -43,14 +38,15 @@ impl Monitor {
         !is_standby || server.probe().role != Role::Counts || probe.state.failures() > 0
     }
 
-    /// Starts the idle standbys of a real server if `observed` is its probe and has failed. `was_up` is the state of that
-    /// check before the attempt.
+    /// Adds the commands that start the idle standbys of a real server to `starts`, if `observed` is its probe and has
+    /// failed. `was_up` is the state of that check before the attempt.
     pub(in crate::monitor) fn start_standbys(
         &mut self,
         id: ServerId,
         observed: u32,
         was_up: bool,
         now: Time,
+        starts: &mut Vec<EngineCommand>,
     ) {
         let server = self.services[id.vs].server(id.rs);
         if server.probe_check() != Some(observed) {
@@ -65,7 +61,7 @@ impl Monitor {
             standby.state.continue_after_failure(was_up, since, now);
             standby.suspicion = None;
             standby.attempts.continue_after_probe();
-            self.standby_starts.push(EngineCommand::Start(number, now));
+            starts.push(EngineCommand::Start(number, now));
         }
     }
 }

@@ -113,11 +113,6 @@ impl Monitor {
         false
     }
 
-    /// Removes and returns the pending warnings about ignored probes.
-    pub(crate) fn take_probe_warnings(&mut self) -> Vec<String> {
-        std::mem::take(&mut self.probe_warnings)
-    }
-
     /// Marks the probes and their standbys among the checks of a real server.
     pub(in crate::monitor) fn mark_probes(&mut self, id: ServerId) {
         if !self.options.may_ignore_probes {
@@ -145,7 +140,12 @@ impl Monitor {
     }
 
     /// Updates the probe of a real server after an outcome of its check `observed`. Returns true if other checks count now.
-    pub(in crate::monitor) fn review_probe(&mut self, id: ServerId, observed: u32) -> bool {
+    pub(in crate::monitor) fn review_probe(
+        &mut self,
+        id: ServerId,
+        observed: u32,
+        warnings: &mut Vec<String>,
+    ) -> bool {
         let before = self.server(id).probe();
         let Some(check) = self.server(id).probe_check().and_then(|number| self.check(number)) else {
             return false;
@@ -167,7 +167,7 @@ impl Monitor {
             return false;
         }
         self.is_unsaved |= (probe.role == Role::Blocked) != (before.role == Role::Blocked);
-        self.warn_if_first_blocked(id.vs, probe);
+        warnings.extend(self.first_blocked_warning(id.vs, probe));
         self.services.edit_server(id).set_probe(probe);
         probe.ignored() != before.ignored()
     }
@@ -208,16 +208,18 @@ impl Monitor {
         tally
     }
 
-    /// Adds a warning if `next`, the new state of a probe, is the first of its service to be evidently blocked.
-    fn warn_if_first_blocked(&mut self, vs: u32, next: VipProbe) {
+    /// Returns a warning if `next`, the new state of a probe, is the first of its service to be evidently blocked.
+    fn first_blocked_warning(&self, vs: u32, next: VipProbe) -> Option<String> {
         let is_evident = |probe: VipProbe| probe.role == Role::Blocked && probe.fails_alone();
         let service = &self.services[vs];
-        if is_evident(next) && !service.servers().any(|(.., server)| is_evident(server.probe())) {
-            self.probe_warnings.push(format!(
-                "{}: ignoring --via vip, because the real servers respond only at their own addresses: either their \
-                 firewall must admit the VIP from this director, or clients fail too; run 'rs-prep check' on them",
-                name(service.config())
-            ));
+        if !is_evident(next) || service.servers().any(|(.., server)| is_evident(server.probe())) {
+            return None;
         }
+
+        Some(format!(
+            "{}: ignoring --via vip, because the real servers respond only at their own addresses: either their \
+             firewall must admit the VIP from this director, or clients fail too; run 'rs-prep check' on them",
+            name(service.config())
+        ))
     }
 }

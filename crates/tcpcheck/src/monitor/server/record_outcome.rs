@@ -8,6 +8,7 @@ use crate::checks::outcome::{Outcome, Reason};
 use crate::checks::up_down_state::Verdict;
 use crate::config::build_checks::ServerId;
 use crate::config::options::FailOpen;
+use crate::monitor::effects::OutcomeEffects;
 use crate::monitor::event::EventKind;
 use crate::monitor::{Monitor, MonitoredCheck};
 
@@ -23,9 +24,10 @@ impl MonitoredCheck {
 }
 
 impl Monitor {
-    /// Records the outcome of an attempt. Returns when the next one is due, unless the check is removed, suspended or idle.
-    pub(crate) fn observe(&mut self, check: u32, outcome: Outcome, now: Time) -> Option<Time> {
-        let watched = self.checks.get_mut(check as usize)?.as_mut()?;
+    /// Records the outcome of an attempt. Returns what the daemon must do at once.
+    pub(crate) fn observe(&mut self, check: u32, outcome: Outcome, now: Time) -> OutcomeEffects {
+        let mut effects = OutcomeEffects::default();
+        let Some(Some(watched)) = self.checks.get_mut(check as usize) else { return effects };
         let was_due = watched.state.due();
         let was_up = watched.state.is_up();
         let verdict = watched.state.observe(&outcome, now);
@@ -55,8 +57,8 @@ impl Monitor {
         }
 
         for &id in &servers {
-            self.start_standbys(id, check, was_up, now);
-            let has_other_checks = self.review_probe(id, check);
+            self.start_standbys(id, check, was_up, now, &mut effects.standby_starts);
+            let has_other_checks = self.review_probe(id, check, &mut effects.probe_warnings);
             // A new server is already up, but its first pass lets it replace a kept one.
             let may_replace_kept = changes.affects_last_server && self.services[id.vs].has_kept_server();
             if changed || has_other_checks || may_replace_kept {
@@ -69,7 +71,7 @@ impl Monitor {
         if has_passed {
             self.spread_check(check, was_due, now);
         }
-        let due = self.check(check)?.state.due();
+        let due = self.check(check).map(|watched| watched.state.due());
         if let Some(Verdict::Held(rest)) = verdict {
             for &id in &servers {
                 self.add_event(id.vs, EventKind::Held(id, self.endpoint(id), rest));
@@ -79,7 +81,10 @@ impl Monitor {
         let is_suspended = servers.iter().all(|id| self.suspended.contains(&id.vs));
         self.release_deferred_services(check, now);
         let is_idle = self.idle_if_unneeded(check, now);
-        (!is_suspended && !is_idle).then_some(due)
+        if !is_suspended && !is_idle {
+            effects.next_attempt = due;
+        }
+        effects
     }
 
     /// Updates the inputs of `--fail-open` after an attempt, and marks the service if the rule may decide differently.

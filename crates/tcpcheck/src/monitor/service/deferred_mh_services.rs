@@ -56,12 +56,9 @@ impl Monitor {
         self.deferred.contains(vs as u32)
     }
 
-    /// Reports the up events of servers that passed while their virtual server was held back. They precede those of
-    /// [`Self::take_events`] and should not be logged, because thousands of lines would trigger the journal's rate limit.
-    pub(crate) fn take_first_passes(&mut self, mut report: impl FnMut(&Self, &Event)) {
-        for id in std::mem::take(&mut self.deferred.passed) {
-            report(self, &self.services[id.vs].event(EventKind::Up(id, self.endpoint(id))));
-        }
+    /// Returns the event for a server that passed while its virtual server was held back.
+    pub(crate) fn first_pass_event(&self, id: ServerId) -> Event {
+        self.services[id.vs].event(EventKind::Up(id, self.endpoint(id)))
     }
 
     /// Records that a check has an outcome. A virtual server that waited only for it is added with the next table update.

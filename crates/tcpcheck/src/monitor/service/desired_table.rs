@@ -6,12 +6,13 @@ use lvs_core::ipvs::table::{Service, ServiceEntry, ServiceKey, Table};
 
 use super::{capacity, divert_suspects};
 use crate::config::entry_endpoint;
+use crate::monitor::effects::{Changes, Reports};
 use crate::monitor::service::manual_edits::edit::zero_weight;
 use crate::monitor::{Monitor, MonitoredService};
 use crate::scale_out::mh_order::IdleWeights;
 
 impl Monitor {
-    /// Returns true if [`Self::settle`] or [`Self::take_events`] has something to return.
+    /// Returns true if [`Self::settle`] has services or events to return.
     pub(crate) fn has_changes(&self) -> bool {
         self.services.has_marked() || !self.gone.is_empty() || !self.events.is_empty()
     }
@@ -21,9 +22,20 @@ impl Monitor {
         self.services.marked().flat_map(MonitoredService::keys)
     }
 
+    /// Updates the virtual servers that changed, and returns what the daemon must write and report.
+    pub(crate) fn settle(&mut self) -> Changes {
+        let services = self.settle_services();
+        let reports = Reports {
+            first_passes: std::mem::take(&mut self.deferred.passed),
+            events: std::mem::take(&mut self.events),
+            reset_notes: std::mem::take(&mut self.reset_timers.notes),
+        };
+        Changes { services, is_unsaved: std::mem::take(&mut self.is_unsaved), reports }
+    }
+
     /// Updates the quorum and the capacity of the virtual servers that changed. Returns their desired services and
     /// the services to remove, or `None` if nothing changed.
-    pub(crate) fn settle(&mut self) -> Option<(Table, BTreeSet<ServiceKey>)> {
+    fn settle_services(&mut self) -> Option<(Table, BTreeSet<ServiceKey>)> {
         if !self.services.has_marked() && self.gone.is_empty() {
             return None;
         }
@@ -47,11 +59,6 @@ impl Monitor {
             self.reset_timers.settle(service, &want, &self.options, &self.drains);
         }
         Some((want, std::mem::take(&mut self.gone)))
-    }
-
-    /// Returns true if [`Self::settle`] has changed [`Self::saved_state`] since the last call.
-    pub(crate) fn take_unsaved(&mut self) -> bool {
-        std::mem::take(&mut self.is_unsaved)
     }
 
     /// Prepares the `mh` services in `want` for [`crate::scale_out::mh_order`].

@@ -115,7 +115,7 @@ pub(in crate::monitor) struct ResetTimers {
     ends: BTreeMap<u32, Time>,
     /// No grace period ends before this time.
     deadline: Option<Time>,
-    notes: Vec<String>,
+    pub(super) notes: Vec<String>,
 }
 
 impl ResetTimers {
@@ -230,8 +230,14 @@ impl Monitor {
     }
 
     /// Removes these failed servers without waiting any longer. With `is_flushed`, that ends their connections at once,
-    /// so a server whose own weight is 0 can return to the table.
-    pub(crate) fn end_grace_periods(&mut self, entries: &BTreeSet<Entry>, is_flushed: bool, now: Time) {
+    /// so a server whose own weight is 0 can return to the table. Returns a log line for each server.
+    pub(crate) fn end_grace_periods(
+        &mut self,
+        entries: &BTreeSet<Entry>,
+        is_flushed: bool,
+        now: Time,
+    ) -> Vec<String> {
+        let mut notes = Vec::new();
         for (id, vs, config) in servers(&self.config) {
             let (keys, server) = (self.services[id.vs].keys(), self.services[id.vs].server(id.rs));
             let is_selected = keys.iter().any(|key| entries.contains(&(*key, entry_endpoint(config, key))));
@@ -245,7 +251,7 @@ impl Monitor {
                 _ => "because nothing else can move only its sticky clients",
             };
             let note = format!("{}: resetting the connections of {}, {reason}", name(vs), *config.endpoint);
-            self.reset_timers.notes.push(note);
+            notes.push(note);
 
             // A backup may keep receiving entries for the server, so it returns only once.
             let returns = is_flushed
@@ -255,11 +261,7 @@ impl Monitor {
             let period = if returns { GracePeriod::ResettingSince(now) } else { GracePeriod::Over };
             self.services.edit_server(id).set_grace_period(period);
         }
-    }
-
-    /// Removes and returns the log lines about the grace periods that have ended.
-    pub(crate) fn take_reset_notes(&mut self) -> Vec<String> {
-        std::mem::take(&mut self.reset_timers.notes)
+        notes
     }
 
     /// Gives a whole grace period to each server that the kernel's table has at the start, with any weight.

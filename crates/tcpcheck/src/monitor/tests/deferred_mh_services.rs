@@ -7,7 +7,7 @@ const HASHED: &str = "lb_algo mh \n alpha";
 /// Starts a monitor as `--announce` does, with `found` as the existing table.
 fn announcing(text: &str, found: &Table, options: Options) -> Fixture {
     let (monitor, _) = Monitor::start(config(text), options, SavedState::default(), found, 1, Time::ZERO);
-    let mut fixture = Fixture { monitor, table: found.clone(), now: Time::ZERO, log: Vec::new(), writes: 0 };
+    let mut fixture = Fixture::unsettled(monitor, found.clone(), Time::ZERO);
     fixture.monitor.defer_new_mh_services(|key| !found.services.contains_key(key), Time::ZERO);
     fixture.flush();
     fixture
@@ -55,13 +55,15 @@ fn first_passes_are_notified_but_not_logged() {
     for (check, outcome) in [(0, pass()), (0, fail()), (0, fail()), (0, pass()), (1, pass())] {
         fixture.monitor.observe(check, outcome, Time::ZERO);
     }
-    let mut quiet = Vec::new();
-    fixture.monitor.take_first_passes(|_, event| quiet.push(event.to_string()));
-    let logged: Vec<_> = fixture.monitor.take_events().iter().map(ToString::to_string).collect();
+    let reports = fixture.monitor.settle().reports;
+    let quiet: Vec<_> =
+        reports.first_passes.iter().map(|id| fixture.monitor.first_pass_event(*id).to_string()).collect();
+    let logged: Vec<_> = reports.events.iter().map(ToString::to_string).collect();
     let up = |last| format!("10.0.0.100:80: real server 10.0.0.{last}:80 is up");
     assert_eq!(quiet, [up(1), up(2)]);
     assert!(
-        matches!(&logged[..], [down, again] if down.contains("is down") && *again == up(1)),
+        matches!(&logged[..], [down, again, quorum]
+            if down.contains("is down") && *again == up(1) && quorum.ends_with("quorum gained")),
         "{logged:?}"
     );
 }

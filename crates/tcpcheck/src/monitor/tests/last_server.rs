@@ -68,7 +68,7 @@ fn new_server_must_pass_to_replace_it() {
 fn restart_does_not_take_it_for_healthy() {
     let text = file(80, &[1, 1]) + &file(81, &[1, 1, 1]);
     let mut b = both_failed(&text);
-    assert!(b.monitor.take_unsaved());
+    assert!(b.is_unsaved);
     b.monitor = Monitor::start(config(&text), options(), b.monitor.saved_state(), &b.table, 1, b.now).0;
     b.log.clear();
     b.flush();

@@ -59,7 +59,7 @@ fn startup_removes_deconfigured_services() {
     let saved_state = SavedState { owned, ..SavedState::default() };
     let options = Options::default();
     let (monitor, _) = Monitor::start(config(&new), options, saved_state, &old.table, 1, Time::ZERO);
-    let mut b = Fixture { monitor, table: old.table, now: Time::ZERO, log: Vec::new(), writes: 0 };
+    let mut b = Fixture::unsettled(monitor, old.table, Time::ZERO);
     b.flush();
     assert_eq!((b.servers(80).as_str(), b.servers(81).as_str()), ("no service", "1 2"));
 }
@@ -75,8 +75,7 @@ fn services_of_invalid_block_stay_until_fixed() {
             ..SavedState::default()
         };
         let (monitor, _) = Monitor::start(config, Options::default(), saved_state, &old.table, 1, Time::ZERO);
-        let mut b =
-            Fixture { monitor, table: old.table.clone(), now: Time::ZERO, log: Vec::new(), writes: 0 };
+        let mut b = Fixture::unsettled(monitor, old.table.clone(), Time::ZERO);
         b.flush();
         b
     };
@@ -114,8 +113,7 @@ fn table_of_another_program_stays_and_is_reported_once_it_is_checked() {
             SavedState { foreign: table.services.keys().copied().collect(), ..SavedState::default() };
         let (monitor, _) =
             Monitor::start(config(&pair(flags)), Options::default(), saved_state, &table, 1, Time::ZERO);
-        let mut fixture =
-            Fixture { monitor, table: table.clone(), now: Time::ZERO, log: Vec::new(), writes: 0 };
+        let mut fixture = Fixture::unsettled(monitor, table.clone(), Time::ZERO);
         fixture.flush();
         assert_eq!(fixture.table, table);
         fixture

@@ -20,7 +20,7 @@ fn saved_table(jitter_percent: u8) -> Fixture {
     let options = Options { via: Via::Vip, jitter_percent, ..Options::default() };
     let (table, now) = (Table::default(), Time::ZERO);
     let (monitor, _) = Monitor::start(parsed.config, options, SavedState::default(), &table, 1, now);
-    Fixture { monitor, table, now, log: Vec::new(), writes: 0 }
+    Fixture::unsettled(monitor, table, now)
 }
 
 /// Lets both checks pass for some intervals. Returns the time between their next attempts, as a part of the interval.

@@ -133,9 +133,21 @@ fn ha_suspend_follows_the_vip() {
     };
     let rest = suspended_with(&b, &[]);
     assert_eq!(b.monitor.suspend(rest, b.now), [EngineCommand::Stop(0), EngineCommand::Stop(1)]);
-    assert_eq!(b.monitor.observe(0, fail(), b.now), None, "a late outcome schedules no attempt");
+    assert_eq!(b.monitor.observe(0, fail(), b.now).next_attempt, None, "a late outcome schedules no attempt");
     let now = b.now;
     let rest = suspended_with(&b, &[vip]);
     assert_eq!(b.monitor.suspend(rest, now), [EngineCommand::Start(0, now), EngineCommand::Start(1, now)]);
-    assert!(b.monitor.observe(0, pass(), now).is_some());
+    assert!(b.monitor.observe(0, pass(), now).next_attempt.is_some());
+}
+
+#[test]
+fn settle_returns_a_change_together_with_its_event_and_only_once() {
+    let mut b = Fixture::new(&pair(""));
+    b.monitor.observe(0, fail(), b.now);
+    b.monitor.observe(0, fail(), b.now);
+
+    let [first, second] = [b.monitor.settle(), b.monitor.settle()];
+
+    assert_eq!((first.services.is_some(), first.reports.events.len()), (true, 1));
+    assert_eq!((second.services.is_some(), second.reports.events.len()), (false, 0));
 }

@@ -66,7 +66,7 @@ fn server_without_the_vip_stays_out_until_it_has_it() {
     }
     assert!(!has_logged(&b, "10.0.0.1:80 is up"), "{:?}", b.log);
     assert_eq!(run(&mut b, &[HEALTHY, HEALTHY]), "1 2");
-    assert!(b.monitor.take_probe_warnings().is_empty());
+    assert!(b.probe_warnings.is_empty());
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn firewall_on_all_servers_removes_none() {
             let all = run(&mut b, &[first; 3]);
             assert_eq!(run(&mut b, &[SILENT_VIP; 3]), all);
             assert!(!has_logged(&b, "is down"), "{:?}", b.log);
-            assert_eq!(b.monitor.take_probe_warnings().len(), 1);
+            assert_eq!(b.probe_warnings.len(), 1);
         }
     }
 }
@@ -149,7 +149,7 @@ fn own_address_does_not_count_while_the_probe_passes() {
     run(&mut b, &[DEAD; 2]);
     assert!(!b.monitor.services()[0].quorum().is_reached);
     assert_eq!(run(&mut b, &[LISTENS_ON_VIP; 2]), "1 2");
-    assert!(b.monitor.take_probe_warnings().is_empty());
+    assert!(b.probe_warnings.is_empty());
 }
 
 /// Returns the number of connections to each server's own address so far.
@@ -275,4 +275,19 @@ proptest! {
             }
         }
     }
+}
+
+#[test]
+fn only_the_first_failure_of_a_probe_starts_its_standby() {
+    let mut b = start(2);
+    run(&mut b, &[HEALTHY; 2]);
+    let id = ServerId { vs: 0, rs: 0 };
+    let probe = b.monitor.server(id).probe_check().unwrap();
+    let (standby, _) =
+        b.monitor.numbered_checks().find(|(_, c)| c.is_idle && c.servers.contains(&id)).unwrap();
+
+    let starts =
+        [pass(), fail(), fail()].map(|outcome| b.monitor.observe(probe, outcome, b.now).standby_starts);
+
+    assert_eq!(starts, [vec![], vec![EngineCommand::Start(standby, b.now)], vec![]]);
 }

@@ -134,7 +134,7 @@ impl Director {
 
     fn write_changes(&mut self) {
         self.monitor.advance_reset_timers(self.now);
-        if let Some((desired, gone)) = self.monitor.settle() {
+        if let Some((desired, gone)) = self.monitor.settle().services {
             self.write(desired, gone);
         }
     }

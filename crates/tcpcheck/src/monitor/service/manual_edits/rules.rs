@@ -307,7 +307,6 @@ mod tests {
     fn edited_hashing_scheduler_gets_its_fallback_flag_during_a_drain() {
         let mut m = start(&[]);
         m.settle();
-        m.take_events();
         assert_eq!(apply_edit(&mut m, "-E -t 10.0.0.100:80 -s sh"), EditEffect::KeepsOptions);
         assert!(m.has_changes());
         let drained = DrainList::default().with("10.0.0.1".parse().unwrap(), DrainMode::Graceful);
