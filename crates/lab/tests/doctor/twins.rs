@@ -4,6 +4,7 @@ use lab::fixtures::doctor_cluster::{
     DoctorCluster, Fault, Topology, assert_healthy, report, wait_for_report,
 };
 use lab::fixtures::units;
+use lab::{SECONDS, pause};
 use serde_json::Value;
 
 /// Replaces the keepalived.conf with rules and options. The health page has a port of its own, so it can fail alone.
@@ -210,4 +211,23 @@ fn kernels_that_hash_differently_are_noted_until_the_advice_is_followed() {
     assert_eq!(checksum("d1"), checksum("d2"));
     let repaired = cluster.compare();
     assert!(!repaired.to_string().contains("service-differs"), "{repaired}");
+}
+
+#[test]
+fn clients_that_moved_during_a_drain_are_not_blamed_on_the_scheduler() {
+    let cluster = twins();
+    let send_requests = |count| (0..count).for_each(|_| assert!(cluster.serves()));
+    cluster.sh("d1 d2", "ipvsctl -E -t 10.0.0.100:80 -s sh -p 3600\ntcpcheck drain 10.0.0.12 --now");
+    send_requests(12);
+    cluster.sh("d1 d2", "tcpcheck resume 10.0.0.12\ntcpcheck drain 10.0.0.11 --now");
+    send_requests(1);
+    // The note needs a server without connections, so the closed ones must expire.
+    pause(200 * SECONDS);
+    cluster.sh("d1 d2", "tcpcheck resume 10.0.0.11");
+    send_requests(4);
+
+    let found = wait_for_report(cluster.host("d1"), "the note", |report| {
+        report["notes"].to_string().contains("moved during a drain")
+    });
+    assert!(!found.to_string().contains("omit -p"), "{found}");
 }

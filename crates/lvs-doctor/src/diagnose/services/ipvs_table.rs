@@ -10,12 +10,15 @@ use lvs_core::shell::word;
 use super::health_checks;
 use crate::config_summary::Service;
 use crate::diagnose::fixes;
-use crate::evidence::{Evidence, TableService};
+use crate::evidence::{Evidence, TableServer, TableService};
 use crate::report::Severity::{Critical, Hint, Note, Warning};
 use crate::report::{Code, Problem, Problems};
 
 /// A scheduler would have spread this many connections.
 const MIN_UNEVEN_CONNECTIONS: u64 = 4;
+/// The kernel updates the counters of a service and of its servers every 2 s, but not together. An update raises the
+/// smoothed rate to at least an eighth of the new connections, so the counters differ by at most this multiple of it.
+const COUNTER_LAG_FACTOR: u64 = 8;
 
 /// Checks that each service can take a connection, whichever program maintains the table.
 pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
@@ -102,9 +105,39 @@ fn capacity(evidence: &Evidence, name: &str, service: &TableService, found: &mut
     let has_choice = usable.len() > 1;
     usable.retain(|server| server.connections() > 0);
     let [busy] = usable[..] else { return };
-    if has_choice && service.persistence.is_some() && busy.connections() >= MIN_UNEVEN_CONNECTIONS {
+    if !has_choice || service.persistence.is_none() || busy.connections() < MIN_UNEVEN_CONNECTIONS {
+        return;
+    }
+
+    if has_used_other_servers(service, busy) {
+        moved_clients(name, busy.endpoint(), found);
+    } else {
         single_server(evidence, service, busy.endpoint(), found);
     }
+}
+
+/// Returns true if the counters show that a service has scheduled connections to other servers than `busy`.
+fn has_used_other_servers(service: &TableService, busy: &TableServer) -> bool {
+    if service.servers.iter().any(|other| other.endpoint() != busy.endpoint() && other.stats.connections > 0)
+    {
+        return true;
+    }
+
+    // A server that has left the table returns with new counters, but those of the service stay.
+    let margin = COUNTER_LAG_FACTOR * (service.stats.connections_per_second + 1);
+    service.stats.connections.saturating_sub(busy.stats.connections) > margin
+}
+
+/// Notes that one server has all clients of a persistent service, although the scheduler has used others too.
+/// Nothing records a drain that has ended, so the cause is not certain.
+fn moved_clients(name: &str, server: Endpoint, found: &mut Problems) {
+    let cause = format!(
+        "all clients of {name} use {server}; those of the other servers probably moved during a drain or a \
+         failure, and persistence keeps them there"
+    );
+    let fix =
+        "no change is needed: a client is scheduled again once it has been idle for the persistence timeout";
+    found.add(Note, Code::Persistence, name, &cause, fix);
 }
 
 /// Notes why one server has all clients of a persistent service. A hash of the address would keep them there even without

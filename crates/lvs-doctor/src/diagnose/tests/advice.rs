@@ -3,7 +3,7 @@
 use lvs_protocol::sysctl_command::set_permanently;
 
 use super::*;
-use crate::evidence::Table;
+use crate::evidence::{Table, TableService};
 use crate::observe::layout::Layout;
 use crate::report::Problem;
 
@@ -222,5 +222,31 @@ fn advice_for_an_uneven_service_names_a_scheduler_that_hashes_the_address() {
         evidence.ipvs.table.edit().services = vec![from_value(service).unwrap()];
         let fix = finding(&evidence, &Code::Persistence).fix;
         assert_eq!(fix.contains("lb_algo wlc"), needs_change, "{scheduler}: {fix}");
+    }
+}
+
+#[test]
+fn scheduler_is_not_blamed_if_the_idle_server_has_had_clients() {
+    // The connections that the service and its idle server have counted, and the rate of the service.
+    for (of_service, of_idle, rate, have_moved) in
+        [(100, 0, 0, false), (101, 1, 0, true), (150, 0, 1, true), (150, 0, 20, false)]
+    {
+        let server = |address: &str, connections: u64| {
+            json!({"address": address, "port": 80, "forward": "masq", "weight": 1,
+                "upper_threshold": 0, "active_connections": connections, "inactive_connections": 0})
+        };
+        let mut service: TableService = from_value(json!({"protocol": "tcp", "address": "10.0.0.1", "port": 80,
+            "scheduler": "sh", "persistence": 600, "servers": [server("10.1.0.2", 9), server("10.1.0.3", 0)]}))
+        .unwrap();
+        (service.stats.connections, service.stats.connections_per_second) = (of_service, rate);
+        service.servers[0].stats.connections = 100;
+        service.servers[1].stats.connections = of_idle;
+        let mut evidence = balancer("tcp", &[]);
+        evidence.ipvs.table.edit().services = vec![service];
+
+        let Problem { cause, fix, .. } = finding(&evidence, &Code::Persistence);
+
+        assert_eq!(cause.contains("moved during a drain"), have_moved, "{of_service}, {rate}: {cause}");
+        assert_eq!(fix.contains("lb_algo wlc"), !have_moved, "{of_service}, {rate}: {fix}");
     }
 }
