@@ -203,7 +203,7 @@ fn kernels_that_hash_differently_are_noted_until_the_advice_is_followed() {
     let found = cluster.compare();
     assert_eq!(found["notes"][0]["code"], "service-differs", "{found}");
     let fix = found["notes"][0]["fix"].as_str().unwrap();
-    assert!(fix.starts_with("on d2"), "{fix}");
+    assert!(fix.starts_with("use the scheduler mh") && fix.contains("; or on d2"), "{fix}");
 
     for server in fix.split_once("in this order: ").unwrap().1.split(' ') {
         add_again("d2", server);

@@ -8,6 +8,16 @@ use super::Node;
 use crate::report::Severity::Note;
 use crate::report::{Code, Problems};
 
+/// How much a different order changes the clients' servers in a failover.
+enum Sensitivity {
+    /// `mh` moves almost no client, and synchronized persistence templates take precedence over any hash.
+    Negligible,
+    /// `sh` can move every client, and `mh` can replace it.
+    Avoidable,
+    /// No other scheduler is known to suit the service. For example, only `dh` hashes the destination.
+    Inherent,
+}
+
 /// Compares each director with a master, whose order must stay because its clients depend on it.
 pub(super) fn compare(nodes: &[Node<'_>], found: &mut Problems) {
     let reporting: Vec<_> = nodes.iter().filter(|node| !node.state.hash_order.is_empty()).collect();
@@ -21,6 +31,13 @@ pub(super) fn compare(nodes: &[Node<'_>], found: &mut Problems) {
             if has_same_order(wanted, actual) || found.has(&Code::ServiceDiffers, service) {
                 continue;
             }
+            let alternative = match sensitivity(service, [reference, node]) {
+                Sensitivity::Negligible => continue,
+                Sensitivity::Avoidable => {
+                    "use the scheduler mh, or persistence (-p) with connection sync; or "
+                }
+                Sensitivity::Inherent => "",
+            };
 
             let cause = format!(
                 "{service}: the kernels of {} and {} have the real servers in different orders, so they hash \
@@ -28,13 +45,28 @@ pub(super) fn compare(nodes: &[Node<'_>], found: &mut Problems) {
                 reference.host, node.host
             );
             let fix = format!(
-                "on {}, while it has no clients: run 'tcpcheck drain SERVER --now' and 'tcpcheck resume SERVER' \
+                "{alternative}on {}, while it has no clients: run 'tcpcheck drain SERVER --now' and 'tcpcheck resume SERVER' \
                  for one server at a time, in this order: {}",
                 node.host,
                 wanted.join(" ")
             );
             found.add(Note, Code::ServiceDiffers, service, &cause, &fix);
         }
+    }
+}
+
+/// Returns how much the order matters for a service.
+fn sensitivity(name: &str, nodes: [&Node<'_>; 2]) -> Sensitivity {
+    let Some(service) = nodes[0].setup.services.get(name) else { return Sensitivity::Inherent };
+    let is_persistent = service.keywords.get("persistence_timeout").is_some_and(|seconds| seconds != "0");
+    if is_persistent && nodes.iter().all(|node| node.setup.sync.is_some()) {
+        return Sensitivity::Negligible;
+    }
+
+    match service.keywords.get("lb_algo").map(String::as_str) {
+        Some("mh") => Sensitivity::Negligible,
+        Some("sh") => Sensitivity::Avoidable,
+        _ => Sensitivity::Inherent,
     }
 }
 

@@ -280,3 +280,28 @@ fn drains_are_repeated_only_if_a_server_remains() {
     assert_eq!(problems.len(), 2);
     assert!(problems.iter().all(|problem| problem.fix.contains("resume")), "{problems:?}");
 }
+
+#[test]
+fn order_in_the_kernels_is_noted_only_if_it_moves_clients() {
+    let fix = |scheduler: &str, has_sync: bool| {
+        let mut config = CONFIG.replace("lb_algo mh", &format!("lb_algo {scheduler}"));
+        if !has_sync {
+            config = config.replace("lvs_sync_daemon eth0 VI id 7", "");
+        }
+        let mut reports = [report(1, &config, "MASTER"), report(2, &config, "BACKUP")];
+        for (report, order) in reports.iter_mut().zip([[11, 12], [12, 11]]) {
+            let servers = order.map(|last| format!("10.0.0.{last}:80")).to_vec();
+            report.director.as_mut().unwrap().hash_order.insert("10.0.0.100:80".to_owned(), servers);
+        }
+        let notes = compare(&reports).unwrap().notes;
+        notes.into_iter().find(|note| note.code == Code::ServiceDiffers).map(|note| note.fix)
+    };
+    let persistent = "sh\npersistence_timeout 3600";
+
+    assert_eq!(fix("mh", false), None);
+    assert_eq!(fix(persistent, true), None);
+    for found in [fix("sh", true), fix(persistent, false)] {
+        assert!(found.unwrap().starts_with("use the scheduler mh, or persistence (-p)"));
+    }
+    assert!(fix("dh", true).unwrap().starts_with("on d2"));
+}
