@@ -40,6 +40,9 @@ fn server_that_tcpcheck_has_removed_is_named() {
     let probe = site.master.run("rs-prep probe 10.0.0.100 -p 80");
     assert_eq!(probe.status, 0, "{probe}");
     assert!(probe.stderr.contains("10.0.0.12: not tested") && !probe.stderr.contains("10.0.0.11"), "{probe}");
+    assert!(probe.stdout.ends_with("healthy: 10.0.0.100\n"), "{probe}");
+    let without_port = site.master.ok("rs-prep probe 10.0.0.100");
+    assert!(without_port.ends_with("ARP is correct; no port was tested\n"), "{without_port}");
 
     let quiet = site.master.run("rs-prep -q probe 10.0.0.100 -p 80");
     assert_eq!((quiet.status, quiet.stdout.as_str(), quiet.stderr.as_str()), (0, "", ""));

@@ -186,10 +186,10 @@ fn untested_announcements(survey: &Survey) -> Option<String> {
 }
 
 /// Returns the last line of the report.
-fn summary(survey: &Survey, is_well: bool) -> String {
+fn summary(survey: &Survey, report: &ProbeReport) -> String {
     let vip = survey.vip;
     if !survey.dad {
-        return format!("{}: {vip}", if is_well { "healthy" } else { "not healthy" });
+        return verdict(report);
     }
     let mut owners: Vec<_> = survey.answers.iter().map(|mac| survey.name(*mac)).collect();
     if survey.held_here || survey.active_active {
@@ -200,6 +200,23 @@ fn summary(survey: &Survey, is_well: bool) -> String {
     } else {
         format!("in use: {vip}, by {}", owners.join(" and "))
     }
+}
+
+/// Returns the summary without `--dad`. It says "healthy" only if a real server's port was tested.
+fn verdict(report: &ProbeReport) -> String {
+    let vip = report.vip;
+    if !report.well {
+        return format!("not healthy: {vip}");
+    }
+
+    let has_tested_port = report.servers.iter().any(|server| !server.ports.is_empty())
+        || report.routed.iter().any(|server| server.rip.is_some() || server.client.is_some());
+    if has_tested_port {
+        return format!("healthy: {vip}");
+    }
+
+    let resolution = if vip.is_ipv4() { "ARP" } else { "neighbour discovery" };
+    format!("{vip}: {resolution} is correct; no port was tested")
 }
 
 fn print(out: &mut Output, survey: &Survey, routed: &[RoutedResult], report: &ProbeReport) -> Result<()> {
@@ -232,13 +249,37 @@ fn print(out: &mut Output, survey: &Survey, routed: &[RoutedResult], report: &Pr
     for what in &report.not_checked {
         out.done(format_args!("not checked: {what}"))?;
     }
-    out.done(summary(survey, report.well))?;
+    out.done(summary(survey, report))?;
     Ok(())
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, from_value, json};
+
     use super::*;
+
+    fn verdict_of(vip: &str, well: bool, servers: &[Value], routed: &[Value]) -> String {
+        let report = json!({"well": well, "vip": vip, "held_here": true, "answers": [], "findings": [],
+            "servers": servers, "routed": routed});
+        verdict(&from_value(report).unwrap())
+    }
+
+    #[test]
+    fn verdict_is_healthy_only_after_a_port_test() {
+        let direct = |ports: &[Value]| [json!({"rip": "10.0.0.1", "macs": [], "ports": ports})];
+        let routed =
+            |method, rip: Option<&str>| [json!({"server": "10.0.0.1:80", "method": method, "rip": rip})];
+        let open = json!({"port": 80, "vip": "open", "rip": "open"});
+        let (vip, untested) = ("10.0.0.100", "10.0.0.100: ARP is correct; no port was tested");
+
+        assert_eq!(verdict_of(vip, true, &direct(&[open]), &[]), "healthy: 10.0.0.100");
+        assert_eq!(verdict_of(vip, true, &[], &routed("nat", Some("open"))), "healthy: 10.0.0.100");
+        assert_eq!(verdict_of(vip, true, &direct(&[]), &routed("unsupported", None)), untested);
+        assert_eq!(verdict_of(vip, true, &[], &[]), untested);
+        assert_eq!(verdict_of(vip, false, &[], &[]), "not healthy: 10.0.0.100");
+        assert!(verdict_of("fd00::1", true, &[], &[]).starts_with("fd00::1: neighbour discovery is correct"));
+    }
 
     #[test]
     fn timeout_unit_is_optional() {
