@@ -38,7 +38,7 @@ fn runbook_sets_up_and_operates_cluster() {
     for name in [
         "operating#fail-over-manually:1",
         "operating#drain-a-real-server:1",
-        "operating#change-the-configuration:1",
+        "keepalived#change-the-configuration:1",
         "keepalived#maintain-the-cluster:1",
     ] {
         follow(&master.host, &block(name));

@@ -65,11 +65,11 @@ fn readme_builds_a_cluster_and_deploys_without_loss() {
 #[test]
 fn fast_recipe_stops_at_its_first_failure() {
     let host = lab::Lab::new().host("director", &["192.168.15.100/21"]);
-    // `lvs-apply` fails on this file, as it does on a kernel without mh.
+    // `lvs-apply` fails on this edit, as it does on a kernel without mh.
     host.ok("mkdir -p /etc/lvs");
-    host.write(RULES_FILE, "-A -t mistake\n");
+    host.write(RULES_FILE, "-A -t 192.168.15.111:443 -s rr\n");
     host.write(OPTIONS_FILE, &format!("TCPCHECK_OPTIONS=\"--rules {RULES_FILE}\"\n"));
-    assert_ne!(host.sh(&FAST_RECIPE).status, 0);
+    assert_ne!(host.sh(&format!("EDITOR='sed -i s/:443/:mistake/' {}", *FAST_RECIPE)).status, 0);
     assert_eq!(host.try_read("/etc/sysctl.d/90-lvs-director.conf"), None);
 }
 

@@ -5,7 +5,7 @@ use std::io::{self, Read, Write};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
 use lab::fixtures::manual::{block, follow, quoted, table_row};
-use lab::fixtures::readme_setup::{RULES_FILE, SERVER_BLOCK};
+use lab::fixtures::readme_setup::SERVER_BLOCK;
 use lab::fixtures::units;
 use lab::{Daemon, Host, Lab, SECONDS, pause, wait};
 use socket2::{Domain, Socket, Type};
@@ -205,9 +205,8 @@ fn two_web_sites() {
 fn retired_vip_leaves_the_other_site_running() {
     let site = Site::<TwoSites>::start("Two web sites");
     let director = &site.director;
-    director.ok(&["sed", "-i", "/192.168.15.112/d", RULES_FILE]);
-    director.ok(&["sed", "-Ei", "s/--(vip|check) 192.168.15.112[^ ]* //", units::OPTIONS_FILE]);
-    follow(director, &block("operating#retire-a-vip:1"));
+    let editor = "sed -Ei '/^-.*192.168.15.112/d; s/--(vip|check) 192.168.15.112[^ ]* //'";
+    follow(director, &format!("EDITOR=\"{editor}\" {}", block("operating#retire-a-vip:1")));
     assert!(!director.holds("192.168.15.112"));
     for server in &site.servers {
         follow(server, &block("operating#retire-a-vip:2"));

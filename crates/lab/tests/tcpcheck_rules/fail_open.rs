@@ -172,10 +172,9 @@ fn manual_turns_it_on_while_all_health_pages_fail() {
     let report = site.directors[0].host.run("lvs-doctor --json").stdout;
     assert!(report.contains("although 4 real servers respond; --fail-open"), "{report}");
 
+    let editor = "sed -i 's/--rules/--fail-open --rules/'";
     for director in site.directors.iter().rev() {
-        let host = &director.host;
-        host.write(OPTIONS_FILE, &host.read(OPTIONS_FILE).replace("--rules", "--fail-open --rules"));
-        follow(host, &block("operating#change-the-configuration:1"));
+        follow(&director.host, &format!("EDITOR=\"{editor}\" {}", block("operating#set-daemon-options:1")));
     }
     wait_for_kept(&site, 4);
     let master = &site.directors[0];
