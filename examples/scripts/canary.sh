@@ -5,8 +5,8 @@
 # its port. The test command runs after each step.
 # If it or the canary fails, the canary is drained, and all new clients go to the
 # stable server. The service needs direct routing and a weighted scheduler,
-# such as wrr or wlc. To keep the result, put the weights into the rules file
-# of each director, and run `lvs-apply --strict`. Needs jq.
+# such as wrr or wlc. To keep the result, set the weights with
+# `lvs-apply --edit` on each director. Needs jq.
 set -euo pipefail
 : "${4:?usage: canary.sh SERVICE STABLE CANARY TEST_COMMAND...}"
 service=$1 port=${1##*:}

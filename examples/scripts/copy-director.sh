@@ -4,6 +4,8 @@
 #   copy-director.sh 192.168.15.100 192.168.15.101
 # Run it wherever ssh can log in to both, as root or as a user who may use sudo
 # without a password. "localhost", and this host's name or address, need no login.
+# It is for directors without `tcpcheck watch --share-drains`. With that option,
+# copy only the rules: ssh FROM cat /etc/lvs/rules | ssh TO lvs-apply --rules -
 #
 # It lists the changes first, and on a terminal asks before it makes them.
 # Open connections and other programs' services stay. Different options and VIPs

@@ -5,8 +5,8 @@
 # first failure, and leaves a server that does not come back drained.
 #
 # --evacuate keeps a proxy's sticky sessions on one server. It removes each
-# server from the table for its update, so omit it with the schedulers sh and
-# mh: the directors would hash differently afterwards.
+# server from the table for its update, so with the scheduler sh it needs
+# --share-drains: otherwise the directors would hash differently afterwards.
 set -euo pipefail
 evacuate=false
 if [ "${1:-}" = --evacuate ]; then

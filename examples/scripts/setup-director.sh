@@ -45,7 +45,7 @@ if grep -qs ^VRRPD_OPTIONS= $options || systemctl -q is-active vrrpd; then
 fi
 if [ "$fail_open" ] && grep -qs ^TCPCHECK_OPTIONS= $options; then
   grep -q '^[^#]*--fail-open' $options ||
-    fail "tcpcheck is already set up; add --fail-open in $options, and run lvs-apply --strict"
+    fail "tcpcheck is already set up; add --fail-open with: lvs-apply --edit options"
 fi
 
 mkdir -p /etc/lvs /etc/default
