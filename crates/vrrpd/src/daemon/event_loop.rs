@@ -283,6 +283,7 @@ impl<S: ConfigSource> Daemon<S> {
     /// Runs the expired timers of all subsystems. Router timers and queued host changes are handled separately.
     fn tick(&mut self, now: Time) {
         self.tick_network(now);
+        self.handover.update_role(&self.instances);
         if self.handover.deadline().is_some_and(|due| due <= now) {
             self.handover.tick(&self.instances, |i| self.split_brain.has_conflict(i), &mut self.network, now);
             self.update_sync_daemons();

@@ -226,6 +226,11 @@ impl Handover {
         self.comparison.receive(instances, now);
     }
 
+    /// Tells a tcpcheck that shares its drains if this director's role has changed.
+    pub fn update_role(&mut self, instances: &[Instance]) {
+        self.comparison.update_role(instances);
+    }
+
     /// Returns the inputs for the routers that [`Handover::receive`] or [`Handover::tick`] has just produced.
     pub fn take_router_inputs(&mut self) -> Vec<(usize, router::Input)> {
         std::mem::take(&mut self.driver.router_inputs)

@@ -77,6 +77,13 @@ impl Comparison {
         }
     }
 
+    /// Passes a change of this director's role on to tcpcheck.
+    pub(in crate::peers) fn update_role(&mut self, instances: &[Instance]) {
+        if let Some(relay) = &mut self.relay {
+            relay.update_role(instances);
+        }
+    }
+
     /// Reads a batch of messages from the other directors and from tcpcheck.
     pub(in crate::peers) fn receive(&mut self, instances: &[Instance], now: Time) {
         self.sockets.receive(|datagram, is_its_path| {

@@ -35,6 +35,8 @@ pub(in crate::peers::comparison) struct Relay {
     routes: BTreeMap<OwnerId, Route>,
     /// tcpcheck's latest view of the other directors, with its time of arrival.
     peers: Option<(Vec<DrainPeer>, Time)>,
+    /// What tcpcheck was told last.
+    review: Review,
     reject_log: RateLimiter,
 }
 
@@ -43,7 +45,13 @@ impl Relay {
     pub(in crate::peers::comparison) fn connect(poll: &Poll) -> Option<Self> {
         let tcpcheck = Link::connect()?;
         poll.add(&tcpcheck, 0, Interest::Read).ok()?;
-        Some(Self { tcpcheck, routes: BTreeMap::new(), peers: None, reject_log: RateLimiter::default() })
+        Some(Self {
+            tcpcheck,
+            routes: BTreeMap::new(),
+            peers: None,
+            review: Review::default(),
+            reject_log: RateLimiter::default(),
+        })
     }
 
     /// Updates the routes, and asks tcpcheck for its entries. `directors` are those whose checksums arrive.
@@ -54,7 +62,7 @@ impl Relay {
         sync_daemon: Option<&SyncDaemon>,
         host: &HostSnapshot,
     ) {
-        let (mut old_routes, mut is_backup) = (std::mem::take(&mut self.routes), false);
+        let mut old_routes = std::mem::take(&mut self.routes);
         for instance in instances.iter().filter(|instance| !instance.retired) {
             let spec = &instance.spec;
             let target = SyncTarget::beside_adverts(spec, spec.sync_daemon.as_ref().or(sync_daemon), host);
@@ -66,10 +74,18 @@ impl Relay {
 
             let auth = old_routes.remove(&instance.id).unwrap_or_default().auth;
             self.routes.insert(instance.id, Route { paths, failed: Vec::new(), auth });
-            is_backup |= !instance.router.holds_vips();
         }
 
-        self.tcpcheck.send(&FromVrrpd::Review(Review { directors, is_backup }));
+        self.review = Review { directors, is_backup: is_backup(instances) };
+        self.tcpcheck.send(&FromVrrpd::Review(self.review.clone()));
+    }
+
+    /// Tells tcpcheck of a new role before the next review, because the role decides whether it may evacuate.
+    pub(in crate::peers::comparison) fn update_role(&mut self, instances: &[Instance]) {
+        if self.review.is_backup != is_backup(instances) {
+            self.review.is_backup = !self.review.is_backup;
+            self.tcpcheck.send(&FromVrrpd::Review(self.review.clone()));
+        }
     }
 
     /// Iterates over the paths that need a socket.
@@ -163,4 +179,8 @@ impl Relay {
             }
         }
     }
+}
+
+fn is_backup(instances: &[Instance]) -> bool {
+    instances.iter().any(|instance| !instance.retired && !instance.router.holds_vips())
 }
