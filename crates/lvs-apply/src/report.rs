@@ -73,10 +73,10 @@ pub(crate) struct Report {
 impl Report {
     /// Returns the status with which a run ends after the tests, or `None` if it goes on to apply the changes.
     pub(crate) fn status_without_reload(&self, mode: Mode) -> Option<Status> {
-        if self.changes.is_empty() {
-            Some(Status::Unchanged)
-        } else if self.has_failed_test() && !mode.force {
+        if self.has_failed_test() && !mode.force {
             Some(Status::Refused)
+        } else if self.changes.is_empty() {
+            Some(Status::Unchanged)
         } else if mode.dry_run {
             Some(Status::Passed)
         } else if !self.obstacles.is_empty() {

@@ -51,6 +51,10 @@ pub(crate) fn test<'a>(
     let Director { services, vips, .. } = &director;
     report.changes = compare::list(&director);
     report.unsaved_edits.clone_from(&services.unsaved_edits);
+    for name in candidates.into_iter().flat_map(Candidates::unterminated) {
+        report.tests.push(membership::unterminated(name).under(mode));
+    }
+
     if report.changes.is_empty() {
         if !services.is_running && !vips.is_running {
             return Err(CommandError::NoDirector);
@@ -73,11 +77,10 @@ pub(crate) fn test<'a>(
     verdicts.extend(service_vips::evaluate(&director));
     verdicts.extend(health::evaluate(&director, &coverage.services, &probed));
     verdicts.extend(membership::evaluate(&director, mode.origin));
-    verdicts.extend(candidates.into_iter().flat_map(Candidates::unterminated).map(membership::unterminated));
     verdicts.extend(of_paths);
     verdicts.extend(scripts::evaluate(&director));
     verdicts.extend(coverage.verdicts);
-    report.tests = verdicts.into_iter().map(|verdict| verdict.under(mode)).collect();
+    report.tests.extend(verdicts.into_iter().map(|verdict| verdict.under(mode)));
     Ok(Tested { candidates, director, files, probed })
 }
 
