@@ -61,3 +61,20 @@ pub(crate) fn missing_step() -> Option<String> {
 fn checksum(contents: Option<&[u8]>) -> Checksum {
     Checksum::of(&String::from_utf8_lossy(contents.unwrap_or_default()))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn journal_of_the_first_release_is_read() {
+        let text = r#"{"installed":["/etc/lvs/rules","ba7816bf8f01cfea"],
+            "missing":["/etc/default/lvs-tools","e3b0c44298fc1c14"],"command":"lvs-apply --options /var/tmp/x"}"#;
+
+        let Journal { installed, missing, command } = serde_json::from_str(text).unwrap();
+
+        assert_eq!(installed, ("/etc/lvs/rules".into(), checksum(Some(b"abc"))));
+        assert_eq!(missing, ("/etc/default/lvs-tools".into(), checksum(None)));
+        assert_eq!(command, "lvs-apply --options /var/tmp/x");
+    }
+}
