@@ -33,14 +33,14 @@ on() { # DIRECTOR COMMAND
   ssh -oConnectTimeout=10 -- "$1" "$prepare; \$sudo $2"
 }
 
-backups=() masters=()
+backups=() masters=() is_master='"state": *"MASTER"'
 for director; do
   echo "Testing on $director"
   on "$director" "lvs-apply $yes -n --rules -" <<<"$rules" ||
     fail "the tests have not passed on $director; no director is changed"
 
   # A director that is master of only some instances also serves clients.
-  if [[ $(on "$director" 'vrrpd status --json' </dev/null) = *'"state": "MASTER"'* ]]; then
+  if [[ $(on "$director" 'vrrpd status --json' </dev/null) =~ $is_master ]]; then
     masters+=("$director")
   else
     backups+=("$director")
