@@ -343,15 +343,22 @@ fn release_that_requires_a_successor_keeps_a_vip_beside_a_silent_network() {
 }
 
 #[test]
-fn drain_warns_on_the_backup_only() {
+fn drain_and_resume_name_the_director_that_still_needs_them() {
     let network = Network::new();
-    let twins = network.twins();
-    let [master, backup] = twins.each_ref().map(|twin| twin.host.run("tcpcheck drain 10.0.0.1 --wait 5s"));
-    // Both real servers are one machine, which causes another warning.
-    let warnings = master.stderr.lines().filter(|line| !line.contains("same MAC address"));
-    assert_eq!((master.status, warnings.count()), (0, 0), "{master}");
-    assert_eq!(backup.status, 0, "{backup}");
-    assert!(backup.stderr.contains("this host does not have the VIP 10.0.0.100"), "{backup}");
+    let [master, backup] = network.twins();
+    for command in ["tcpcheck drain 10.0.0.1 --wait 5s", "tcpcheck resume 10.0.0.1"] {
+        let first = master.host.run(command);
+        assert!(first.status == 0 && first.stderr.contains("now run it on 10.0.0.102"), "{first}");
+
+        backup.expect(&["10.0.0.101 different drains"]);
+        let second = backup.host.run(command);
+        assert!(second.status == 0 && !second.stderr.contains("other director"), "{second}");
+        master.expect(&["10.0.0.102 equal"]);
+    }
+
+    backup.vrrpd.stop(5 * SECONDS);
+    let alone = backup.host.run("tcpcheck drain 10.0.0.1");
+    assert!(alone.stderr.contains("this host does not have the VIP 10.0.0.100"), "{alone}");
 }
 
 #[test]

@@ -1,0 +1,135 @@
+//! What a director does not adopt, what the commands refuse, and how a pair comes to have the option.
+
+use std::path::PathBuf;
+
+use lab::fixtures::units;
+use lab::{SECONDS, pause, wait};
+
+use crate::cluster::{Director, Files, Network, evacuation};
+
+#[test]
+fn evacuation_is_refused_on_the_backup_whose_wait_sees_no_packets() {
+    let network = Network::new();
+    let [master, backup] = network.pair(&Files::plain());
+
+    let output = backup.evacuate(1);
+    assert!(output.status == 1 && output.stderr.contains("does not have the VIP 10.0.0.100"), "{output}");
+    assert_eq!([master.drains(), backup.drains()], [[""; 0]; 2]);
+
+    let output = backup.confirmed("tcpcheck drain 10.0.0.1 --wait 5s");
+    assert!(output.stderr.contains("wait on the master"), "{output}");
+    assert!(master.confirmed("tcpcheck resume 10.0.0.2").stdout.contains("10.0.0.2 was not drained"));
+}
+
+#[test]
+fn server_that_a_director_needs_is_adopted_once_it_can_be_spared() {
+    let network = Network::new();
+    let [master, backup] = network.pair(&Files::plain());
+    backup.host.ok("ip route add unreachable 10.0.0.2/31");
+    wait(30 * SECONDS, "two failed servers", || {
+        backup.host.tcpcheck_status().services[0].servers.iter().filter(|server| !server.up).count() == 2
+    });
+
+    let output = master.evacuate(1);
+    assert!(output.status == 1 && output.stderr.contains("10.0.0.102 did not confirm 10.0.0.1"), "{output}");
+    assert_eq!(backup.drains(), [""; 0]);
+
+    backup.host.ok("ip route delete unreachable 10.0.0.2/31");
+    backup.expect_drains(&["r1"]);
+    master.confirmed(&evacuation(1));
+}
+
+#[test]
+fn unknown_server_and_stamp_from_the_future_are_ignored() {
+    let network = Network::new();
+    let [mut first, second] = network.pair(&Files::plain());
+    let saved = |director: &Director| director.host.sh("cat /run/lvs/tcpcheck-*.json").stdout;
+    first.host.ok("ipvsctl -a -t 10.0.0.100:80 -r 10.0.0.4 -g");
+    for command in ["drain", "resume"] {
+        let output = first.host.run(&format!("tcpcheck {command} 10.0.0.4"));
+        assert!(output.status == 0 && output.stderr.contains("did not confirm 10.0.0.4"), "{output}");
+    }
+    assert!(saved(&first).contains(r#""10.0.0.4":"#) && !saved(&second).contains("10.0.0.4"));
+    first.host.ok("ipvsctl -d -t 10.0.0.100:80 -r 10.0.0.4");
+    wait(10 * SECONDS, "the resume to be forgotten", || !saved(&first).contains("drain_stamps"));
+
+    first.daemons[0].stop(10 * SECONDS);
+    let future = r#"s/"drained":""/"drained":"10.0.0.1","drain_stamps":{"10.0.0.1":9000000000000}/"#;
+    first.host.sh(&format!("sed -i '{future}' /run/lvs/tcpcheck-*.json"));
+    first.daemons[0] = units::start(&first.host, "tcpcheck");
+    second.daemons[0].wait_for_line("more than a day in the future", 10 * SECONDS);
+    assert_eq!((first.drains().len(), second.drains().len()), (1, 0));
+    first.confirmed("tcpcheck drain 10.0.0.1");
+}
+
+#[test]
+fn running_pair_adopts_the_option_by_a_reload_and_combines_its_drains() {
+    let network = Network::new();
+    let before = Files::plain().without_option();
+    let pair = network.pair_of([&before, &before]);
+    pair[0].host.ok("tcpcheck drain 10.0.0.1");
+    pair[1].host.ok("tcpcheck drain 10.0.0.2");
+
+    for director in pair.iter().rev() {
+        Files::plain().write(&director.host);
+        director.host.ok("lvs-apply");
+    }
+    for director in &pair {
+        director.expect_drains(&["r1", "r2"]);
+    }
+
+    // This fails if the daemon is quick to recreate a file.
+    pair[1].host.run("rm -r /run/lvs");
+    wait(10 * SECONDS, "a new socket", || pair[1].host.sh("ls /run/lvs/*.relay").status == 0);
+    pair[1].confirmed("tcpcheck resume 10.0.0.1");
+
+    before.write(&pair[1].host);
+    pair[1].host.ok("lvs-apply");
+    pair[0].wait_for_status("10.0.0.102 shares no drains");
+    assert_eq!(pair[1].drains(), ["r2"]);
+    assert!(!pair[1].host.ok("vrrpd status").contains("shared drains"));
+}
+
+/// With `LVS_LAB_RELEASED=DIRECTORY`, the director without the option runs the daemons of that release.
+#[test]
+fn director_without_the_option_is_named_in_both_roles_and_stays_as_it_is() {
+    let network = Network::new();
+    let new = Director::boot(&network.lab, 101, &Files::plain()).start();
+    new.wait_for_vip();
+    let mut old = Director::boot(&network.lab, 102, &Files::plain().without_option());
+    match std::env::var_os("LVS_LAB_RELEASED").map(PathBuf::from) {
+        Some(release) => {
+            old.daemons = units::DIRECTOR.map(|unit| units::start_from(&release, &old.host, unit)).into();
+        }
+        None => old = old.start(),
+    }
+    new.wait_for_status("10.0.0.102 shares no drains");
+    let expect_warning = |command: &str, status| {
+        let output = new.host.run_for(command, 60 * SECONDS);
+        assert!(output.status == status && output.stderr.contains("10.0.0.102 did not confirm"), "{output}");
+    };
+
+    expect_warning(&evacuation(1), 1);
+    expect_warning("tcpcheck resume 10.0.0.1", 0);
+    expect_warning("tcpcheck roll --settle 0 10.0.0.1 -- true", 0);
+    new.host.ok("vrrpd release --require-successor");
+    new.host.ok("vrrpd resume");
+    expect_warning("tcpcheck drain 10.0.0.1", 0);
+    assert_eq!(old.evacuate(2).status, 0);
+
+    pause(5 * SECONDS);
+    assert_eq!([new.drains(), old.drains()], [["r1"], ["r2"]]);
+    network.expect_servers(&["r1", "r3"]);
+    assert!(!old.daemons[1].log().contains("drains"), "{}", old.daemons[1].log());
+}
+
+#[test]
+fn command_says_so_if_no_vrrpd_relays() {
+    let network = Network::new();
+    let director = Director::boot(&network.lab, 101, &Files::plain());
+    let _tcpcheck = units::start(&director.host, "tcpcheck");
+
+    let output = director.host.run("tcpcheck drain 10.0.0.1");
+
+    assert!(output.status == 0 && output.stderr.contains("no vrrpd of this release runs here"), "{output}");
+}

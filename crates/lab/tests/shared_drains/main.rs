@@ -1,0 +1,8 @@
+//! `tcpcheck watch --share-drains`: a drain or resume on one director reaches the others.
+#![allow(clippy::expect_used)]
+
+mod cluster;
+mod failovers;
+mod guards;
+mod layouts;
+mod transports;
