@@ -104,6 +104,22 @@ fn directors_with_a_rules_file_converge() {
     );
 }
 
+#[test]
+fn evacuation_outlasts_a_reboot_of_each_director_and_a_resume_behind_the_models_back_is_noticed() {
+    let start = "layout=rules twins=1; 2 evacuate s1";
+    let report = run(
+        &format!("{start}; 1 reboot d1; 5 cable d2 down; 7 cable d2 up; 5 reboot d2; 5 cable d1 down; 7 undrain d2 s1")
+            .parse()
+            .expect("a valid schedule"),
+        CONVERGENCE_TIMEOUT,
+    );
+    assert!(report.violations.is_empty() && report.log.contains("confirmed the evacuation"), "{report:?}");
+
+    let schedule = format!("{start}; 1 shell d2 tcpcheck resume 10.0.0.21; 5 undrain d1 s1");
+    let report = run(&schedule.parse().expect("a valid schedule"), CONVERGENCE_TIMEOUT);
+    assert!(report.violations.iter().any(|found| found.invariant == Invariant::Evacuated), "{report:?}");
+}
+
 /// The second address must not keep the instance master without its VIP.
 #[test]
 fn untracked_vip_returns_with_the_address_of_a_host_that_has_a_static_one() {

@@ -71,6 +71,8 @@ pub(crate) struct Expected {
     manual_may_end: [[bool; 3]; 3],
     /// The same by director for [`Layout::Rules`], where no fault of a server, a daemon or the network ends one.
     running_table_may_revert: [bool; 3],
+    /// By server: true from the start of an evacuation until a resume has reached every director.
+    pub(super) may_be_evacuated: [bool; 3],
     was_grouped: bool,
     instances_changed: bool,
 }
@@ -84,6 +86,7 @@ impl Expected {
             service_is_down: [false; 3],
             manual_may_end: [[false; 3]; 3],
             running_table_may_revert: [false; 3],
+            may_be_evacuated: [false; 3],
             instances_changed: false,
         }
     }
@@ -161,6 +164,27 @@ impl Expected {
         }
     }
 
+    /// Like [`Self::set_drained`] with `--share-drains`. Until every director has confirmed, any of them may end with the new
+    /// state or with an earlier one.
+    pub(crate) fn share_drain(&mut self, server: Server, mode: Option<DrainMode>, is_confirmed: bool) {
+        let outcome = if is_confirmed { Outcome::Accepted } else { Outcome::Unknown };
+        for &director in self.settings.directors() {
+            self.set_drained(director, server, mode, outcome);
+        }
+        self.may_be_evacuated[server as usize] &= mode.is_some() || !is_confirmed;
+    }
+
+    /// Records a shared evacuation. A server that has left the table stays out.
+    pub(crate) fn evacuate(&mut self, server: Server, is_confirmed: bool) {
+        let now = Some(DrainMode::Now);
+        let may_be_out = self.orders.iter().any(|orders| orders.drained[server as usize].0.contains(&now));
+        self.share_drain(server, Some(DrainMode::Graceful), is_confirmed);
+        if may_be_out {
+            self.share_drain(server, now, false);
+        }
+        self.may_be_evacuated[server as usize] = true;
+    }
+
     /// Records a manual weight, or a manual deletion if `weight` is `None`.
     pub(crate) fn set_weight(
         &mut self,
@@ -188,6 +212,17 @@ impl Expected {
 
     pub(crate) fn reboot(&mut self, director: Director) {
         self.orders[director as usize] = Orders::default();
+        if !self.settings.shares_drains() {
+            return;
+        }
+
+        // It may learn what another director has. The invariant `shared` says when it must.
+        for &server in self.settings.servers() {
+            let others = self.orders.iter().flat_map(|orders| orders.drained[server as usize].0.clone());
+            for mode in others.flatten().collect::<Vec<_>>() {
+                self.set_drained(director, server, Some(mode), Outcome::Unknown);
+            }
+        }
     }
 
     /// Records a fault that may end manual changes to a server on every director.

@@ -8,6 +8,7 @@ mod growth;
 mod host_state;
 mod lifecycle;
 mod probe;
+mod shared_drains;
 mod snapshot;
 mod table;
 mod violation;

@@ -164,11 +164,16 @@ fn combinations(expected: &Expected, director: Director, service: VirtualService
     let is_ipv4 = service.vip.addr.is_ipv4();
     let mut all = vec![Vec::new()];
     for server in expected.settings.configured_servers() {
-        let drains = if is_ipv4 {
+        let mut drains = if is_ipv4 {
             expected.orders(director).drained[server as usize].0.clone()
         } else {
             [None].into()
         };
+        let may_have_left =
+            expected.may_be_evacuated[server as usize] && expected.settings.is_on("persistence");
+        if may_have_left && drains.contains(&Some(DrainMode::Graceful)) {
+            drains.insert(Some(DrainMode::Now));
+        }
         let is_main = is_ipv4 && service.vip.port == MAIN_PORT;
         let changes =
             if is_main { expected.manual_changes(director, server) } else { [ManualChange::None].into() };

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::{Expected, Snapshot, agreement, election, host_state, table};
+use super::{Expected, Snapshot, agreement, election, host_state, shared_drains, table};
 use crate::storm::plan::keywords;
 
 keywords! {
@@ -33,6 +33,10 @@ keywords! {
         Status = "status",
         /// With `--rules`, `vrrpd status` reports a difference between two directors exactly while there is one.
         Agreement = "agreement",
+        /// With `--share-drains`, a director has every drain of the others, unless a service needs that server.
+        Shared = "shared",
+        /// No new client reaches a server after every director has confirmed its evacuation.
+        Evacuated = "evacuated",
         /// With `--announce`, a VIP is set exactly while one of its services has quorum.
         Announce = "announce",
         /// A client that never expires its neighbor cache reaches the master at each VIP.
@@ -102,6 +106,7 @@ pub(crate) fn check_converged(
     if found.is_empty() {
         found.extend(election::check(expected, snapshots, stable_for));
         found.extend(agreement::check(expected, snapshots));
+        found.extend(shared_drains::check(expected, snapshots));
         for snapshot in snapshots {
             found.extend(host_state::check(expected, snapshot));
             found.extend(table::check(expected, snapshot));

@@ -84,6 +84,8 @@ pub enum Action {
     Drain(Director, Server, DrainMode),
     /// `tcpcheck resume` for the server's IPv4 address.
     Undrain(Director, Server),
+    /// `tcpcheck drain --evacuate` on a director that has the VIP. It applies only with shared drains.
+    Evacuate(Server),
     /// Uses `ipvsctl` to change a server's weight in the main service, or to delete the server.
     Weight(Director, Server, Option<u32>),
     /// Sets the director's interface up or down.
@@ -114,6 +116,7 @@ impl fmt::Display for Action {
             Self::Resume(director, instance) => write!(f, "resume {director} {}", show(*instance, "all")),
             Self::Drain(director, server, mode) => write!(f, "drain {director} {server} {mode}"),
             Self::Undrain(director, server) => write!(f, "undrain {director} {server}"),
+            Self::Evacuate(server) => write!(f, "evacuate {server}"),
             Self::Weight(director, server, to) => {
                 write!(f, "weight {director} {server} {}", show(*to, "out"))
             }
@@ -145,6 +148,7 @@ impl FromStr for Action {
                 Self::Drain(director.parse()?, server.parse()?, mode.parse()?)
             }
             ["undrain", director, server] => Self::Undrain(director.parse()?, server.parse()?),
+            ["evacuate", server] => Self::Evacuate(server.parse()?),
             ["weight", director, server, to] => {
                 Self::Weight(director.parse()?, server.parse()?, optional(to, "out").map_err(|_| invalid())?)
             }

@@ -37,6 +37,8 @@ const GAPS: &[u64] = &[0, 50, 200, 500, 1000, 2000, 4000];
 const DURATIONS: &[u64] = &[50, 300, 1000, 2000, 4000, 7000];
 /// `RestartSec` of the systemd units, in milliseconds.
 const RESTART_DELAY: u64 = 1000;
+/// Milliseconds in which a backup takes over and serves several requests.
+const TAKEOVER_TIME: u64 = 7000;
 /// The settings of [`Layout::Rules`] that are in its file.
 const RULES_FILE_KNOBS: &[&str] = &[
     "weight.s1",
@@ -85,6 +87,8 @@ enum Incident {
     ClearTable,
     ServiceDown,
     ServerCableOut,
+    /// A shared evacuation, the reboot of one director, the loss of another, and a resume on any.
+    Maintenance,
 }
 
 impl Incident {
@@ -111,6 +115,7 @@ impl Incident {
         (Self::ClearTable, 1),
         (Self::ServiceDown, 2),
         (Self::ServerCableOut, 1),
+        (Self::Maintenance, 4),
     ];
 
     fn applies_to(self, settings: &Settings) -> bool {
@@ -122,6 +127,7 @@ impl Incident {
         let has_target = match self {
             Self::ScriptFailure if settings.layout() == Layout::Rules => false,
             Self::Diverge => settings.layout() == Layout::Rules,
+            Self::Maintenance => settings.shares_drains(),
             Self::Release | Self::ScriptFailure => runs(Program::Vrrpd),
             Self::Drain | Self::ManualWeight | Self::ClearTable | Self::ServiceDown => {
                 runs(Program::Tcpcheck)
@@ -133,7 +139,10 @@ impl Incident {
     }
 
     fn ends_a_daemon(self) -> bool {
-        matches!(self, Self::Restart | Self::Stop | Self::Kill | Self::Crash | Self::Reboot)
+        matches!(
+            self,
+            Self::Restart | Self::Stop | Self::Kill | Self::Crash | Self::Reboot | Self::Maintenance
+        )
     }
 }
 
@@ -266,6 +275,7 @@ impl Timeline {
             Incident::LinkDown => self.span([Action::Link(d, Down)], [Action::Link(d, Up)]),
             Incident::CableOut => self.span([cable(Down)], [cable(Up)]),
             Incident::Partition => self.partition(d),
+            Incident::Maintenance => self.maintain_server(d),
             Incident::ScriptFailure => self.open_span(Action::Script(d, Down), Action::Script(d, Up)),
             Incident::Drain
             | Incident::ManualWeight
@@ -308,6 +318,22 @@ impl Timeline {
             }
             Incident::ServiceDown => self.open_span(Action::Service(s, Down), Action::Service(s, Up)),
             _ => self.span([Action::Cable(Node::Server(s), Down)], [Action::Cable(Node::Server(s), Up)]),
+        }
+    }
+
+    fn maintain_server(&mut self, rebooted: Director) {
+        let (server, directors) = (self.rng.pick(self.settings.servers()), self.settings.directors());
+        let others: Vec<_> = directors.iter().copied().filter(|other| *other != rebooted).collect();
+        let (lost, resuming) = (Node::Director(self.rng.pick(&others)), self.rng.pick(directors));
+
+        let reboot_at = self.rng.pick(DURATIONS);
+        let loss_at = reboot_at + self.rng.pick(DURATIONS);
+        self.after(0, [Action::Evacuate(server)]);
+        self.after(reboot_at, [Action::Host(HostOp::Reboot, rebooted)]);
+        self.after(loss_at, [Action::Cable(lost, Down)]);
+        self.after(loss_at + TAKEOVER_TIME, [Action::Cable(lost, Up)]);
+        if !self.rng.one_in(3) {
+            self.after(loss_at + TAKEOVER_TIME, [Action::Undrain(resuming, server)]);
         }
     }
 

@@ -138,7 +138,7 @@ pub(super) const KNOBS: &[Knob] = &[
     knob("closed", &["0", "0", "0", "0", "2000", "2000", "20000", "100000"], FIXED),
     // The directors follow the manual's fast recipe.
     knob("fast-failover", &["0", "0", "1"], FIXED),
-    // tcpcheck has `--timeout 1s --fail-open` in place of the README's `--reset-after`.
+    // tcpcheck has `--timeout 1s --fail-open` in place of the README's `--reset-after` and `--share-drains`.
     knob("fail-open", EVEN, FIXED),
 ];
 
@@ -344,6 +344,11 @@ impl Settings {
     /// Returns true if a failed server first gets weight 0, and is removed later.
     pub(crate) fn has_reset_after(&self) -> bool {
         self.layout() == Layout::Rules && !self.is_on("fail-open")
+    }
+
+    /// Returns true if tcpcheck has `--share-drains`, which the README gives together with `--reset-after`.
+    pub(crate) fn shares_drains(&self) -> bool {
+        self.has_reset_after()
     }
 
     /// Returns true if a failed server stays in the table with weight 0. `--quiescent` skips persistent services.

@@ -13,6 +13,7 @@ use nix::libc::{IPPROTO_RAW, IPPROTO_TCP};
 use socket2::{Domain, Socket, Type};
 
 use super::journal::Journal;
+use super::shared_drains::Evacuations;
 use crate::Host;
 use crate::storm::check::{Invariant, Probe, Violation};
 use crate::storm::plan::topology::{ALL_VIPS, MAIN_PORT, NAT_CLIENT};
@@ -102,10 +103,16 @@ pub(super) struct Traffic {
 }
 
 impl Traffic {
-    pub(super) fn start(client: &Host, settings: &Settings, journal: &Journal) -> Self {
+    pub(super) fn start(
+        client: &Host,
+        settings: &Settings,
+        evacuations: &Evacuations,
+        journal: &Journal,
+    ) -> Self {
         let mut load = Load {
             layout: settings.layout(),
             is_planned: settings.is_on("planned"),
+            evacuations: evacuations.clone(),
             journal: journal.clone(),
             long_connections: VecDeque::new(),
             requests: 0,
@@ -132,8 +139,10 @@ impl Traffic {
 struct Load {
     layout: Layout,
     is_planned: bool,
+    evacuations: Evacuations,
     journal: Journal,
-    long_connections: VecDeque<TcpStream>,
+    /// Each with the name of its server.
+    long_connections: VecDeque<(TcpStream, String)>,
     requests: u64,
 }
 
@@ -146,23 +155,32 @@ impl Load {
         if self.layout == Layout::Vrrp {
             return;
         }
-        if let Some(stream) = self.long_connections.pop_front() {
+        self.long_connections.retain(|(_, server)| !self.evacuations.is_leaving(server));
+        if let Some((stream, _)) = self.long_connections.pop_front() {
             let stream = self.request("long", Ok(stream));
             self.long_connections.extend(stream);
         }
         let target = SocketAddr::new(Instance::A.vip(), MAIN_PORT);
         let timeout = if self.is_planned { PLANNED_TIMEOUT } else { FAULT_TIMEOUT };
+        let forbidden = self.evacuations.forbidden();
         let stream = self.request("new", connect(target, Some(source(self.layout, target.ip())), timeout));
+        if let Some((_, server)) = &stream {
+            // An evacuation that ends or begins during the request proves nothing.
+            let is_forbidden = forbidden.contains(server) && self.evacuations.forbidden().contains(server);
+            self.journal.report(
+                Invariant::Evacuated.require(!is_forbidden, || format!("a new client has reached {server}")),
+            );
+        }
         if tick % KEEP_EVERY == 0 {
             self.long_connections.truncate(LONG_CONNECTIONS - 1);
             self.long_connections.extend(stream);
         }
     }
 
-    /// Sends a request and returns the connection if it still works.
-    fn request(&mut self, kind: &str, stream: Result<TcpStream>) -> Option<TcpStream> {
+    /// Sends a request and returns the connection with the name of its server if it still works.
+    fn request(&mut self, kind: &str, stream: Result<TcpStream>) -> Option<(TcpStream, String)> {
         self.requests += 1;
-        let result = stream.and_then(|stream| tcp_request(&stream).map(|_| stream));
+        let result = stream.and_then(|stream| tcp_request(&stream).map(|server| (stream, server)));
         if let (Err(error), true) = (&result, self.is_planned) {
             self.journal
                 .report([Invariant::Lossless.violated(format!("a {kind} connection failed: {error:#}"))]);

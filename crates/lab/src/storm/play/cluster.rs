@@ -13,6 +13,7 @@ use super::network::{Network, route_via};
 use super::observe;
 use super::process::Process;
 use super::responder::Responder;
+use super::shared_drains::Evacuations;
 use crate::Host;
 use crate::storm::check::{
     Expected, Probe, Snapshot, Usage, Violation, check_converged, check_stopped, had_no_reason_to_announce,
@@ -26,6 +27,7 @@ pub struct Cluster {
     pub(super) expected: Expected,
     pub(super) journal: Journal,
     traffic: Option<Traffic>,
+    pub(super) evacuations: Evacuations,
     /// The running services of the real servers and the sorry server.
     pub(super) services: BTreeMap<Node, Responder>,
     pub(super) directors: BTreeMap<Director, DirectorHost>,
@@ -44,6 +46,7 @@ impl Cluster {
             expected: Expected::new(settings.clone()),
             journal,
             traffic: None,
+            evacuations: Evacuations::default(),
             services: BTreeMap::new(),
             directors: BTreeMap::new(),
             hosts: BTreeMap::new(),
@@ -108,8 +111,12 @@ impl Cluster {
     pub fn start_traffic(&mut self) {
         let closed = self.expected.settings.get("closed");
         self.hosts[&Node::Client].on_net(|| client::close_connections(closed)).expect("a raw socket");
-        self.traffic =
-            Some(Traffic::start(&self.hosts[&Node::Client], &self.expected.settings, &self.journal));
+        self.traffic = Some(Traffic::start(
+            &self.hosts[&Node::Client],
+            &self.expected.settings,
+            &self.evacuations,
+            &self.journal,
+        ));
     }
 
     /// Stops the background traffic and returns the number of requests that it made.

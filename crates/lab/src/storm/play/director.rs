@@ -274,6 +274,10 @@ impl DirectorHost {
         assert_eq!(result.is_err(), is_full, "writing {FILLER_FILE}: {result:?}");
     }
 
+    pub(super) fn is_run_full(&self) -> bool {
+        fs::metadata(self.host.path(FILLER_FILE)).is_ok_and(|filler| filler.len() > 0)
+    }
+
     pub(super) fn set_script_fails(&self, fails: bool) {
         fs::write(self.host.path(TRACKED_FILE), format!("{}\n", u8::from(fails)))
             .expect("a writable work directory");

@@ -19,6 +19,7 @@ impl Cluster {
         if !self.has_target(action) || self.spares(action) {
             return self.journal.note(format!("> {action} (skipped)"));
         }
+        self.review_evacuations();
         self.journal.note(format!("> {action}"));
         match *action {
             Action::Set(setting) => self.set(setting),
@@ -37,6 +38,7 @@ impl Cluster {
             Action::Resume(director, target) => self.set_released(director, target, false),
             Action::Drain(director, server, mode) => self.set_drained(director, server, Some(mode)),
             Action::Undrain(director, server) => self.set_drained(director, server, None),
+            Action::Evacuate(server) => self.evacuate(server),
             Action::Weight(director, server, weight) => self.set_weight(director, server, weight),
             Action::Link(director, state) => {
                 self.expected.disturb_director(director);
@@ -62,15 +64,7 @@ impl Cluster {
                     UpDown::Down => drop(self.services.remove(&node)),
                 }
             }
-            Action::Cut(from, to) => {
-                let is_server = |d: &Director| self.services.contains_key(&Node::Director(*d));
-                let cuts_off_servers =
-                    from.is_none() || to.is_none() || from.iter().chain(&to).any(is_server);
-                for director in from.into_iter().chain(to).filter(|_| cuts_off_servers) {
-                    self.expected.disturb_director(director);
-                }
-                self.network.set_cut((from, to), true);
-            }
+            Action::Cut(from, to) => self.cut(from, to),
             Action::Join(from, to) => self.network.set_cut((from, to), false),
             Action::Shell(node, ref command) => self.journal.note(self.hosts[&node].sh(command).to_string()),
         }
@@ -95,6 +89,7 @@ impl Cluster {
             Action::Drain(d, server, _) | Action::Undrain(d, server) | Action::Weight(d, server, _) => {
                 exists(d) && settings.servers().contains(server)
             }
+            Action::Evacuate(server) => settings.shares_drains() && settings.servers().contains(server),
             Action::Service(server, _) => settings.servers().contains(server),
             Action::Cable(node, _) | Action::Shell(node, _) => self.hosts.contains_key(node),
             Action::Cut(from, to) | Action::Join(from, to) => from.iter().chain(to).all(exists),
@@ -138,6 +133,15 @@ impl Cluster {
         self.directors.get_mut(&director).expect("a director of this cluster")
     }
 
+    fn cut(&mut self, from: Option<Director>, to: Option<Director>) {
+        let is_server = |d: &Director| self.services.contains_key(&Node::Director(*d));
+        let cuts_off_servers = from.is_none() || to.is_none() || from.iter().chain(&to).any(is_server);
+        for director in from.into_iter().chain(to).filter(|_| cuts_off_servers) {
+            self.expected.disturb_director(director);
+        }
+        self.network.set_cut((from, to), true);
+    }
+
     fn set(&mut self, setting: Setting) {
         self.expected.set(setting);
         for director in self.directors.values_mut().filter(|director| !director.is_corrupt) {
@@ -179,6 +183,7 @@ impl Cluster {
                 self.network.replug(node, &self.hosts[&node]);
             }
             HostOp::Reboot => {
+                self.evacuations.reboot(director);
                 self.directors.remove(&director).into_iter().for_each(DirectorHost::power_off);
                 self.services.remove(&node);
                 self.expected.reboot(director);
@@ -203,8 +208,16 @@ impl Cluster {
             Some(DrainMode::Now) => ("drain", format!("{address} now")),
             None => ("resume", address.to_string()),
         };
+        if mode.is_none() {
+            self.evacuations.end(Node::Server(server));
+        }
+
         let outcome = self.director(director).request(Program::Tcpcheck, command, Some(&argument));
-        self.expected.set_drained(director, server, mode, outcome);
+        if self.expected.settings.shares_drains() {
+            self.record_shared_drain(director, server, mode, outcome);
+        } else {
+            self.expected.set_drained(director, server, mode, outcome);
+        }
     }
 
     fn set_weight(&mut self, director: Director, server: Server, weight: Option<u32>) {
@@ -219,6 +232,10 @@ impl Cluster {
         let command =
             weight.map_or(format!("ipvsctl -d {target}"), |w| format!("ipvsctl -e {target} {method} -w {w}"));
         let is_recorded = self.layout() == Layout::Rules;
+        if self.director(director).is_run_full() {
+            // ipvsctl may then change only the kernel, which knows no drains.
+            self.evacuations.end(Node::Server(server));
+        }
         let host = self.director(director);
         let is_noticed = host.is_responsive(Program::Tcpcheck) || is_recorded;
         let output = host.output_of(&command);

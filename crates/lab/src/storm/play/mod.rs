@@ -16,6 +16,7 @@ mod process;
 mod responder;
 mod routing;
 mod run;
+mod shared_drains;
 mod site;
 
 pub use cluster::Cluster;

@@ -96,6 +96,7 @@ impl Cluster {
     pub fn converge(&mut self, stable_for: Duration, timeout: Duration) -> bool {
         let deadline = clock::now() + timeout;
         loop {
+            self.review_evacuations();
             let is_last_attempt = clock::now() >= deadline;
             let mut violations = self.check(Duration::ZERO);
             if violations.is_empty() && !stable_for.is_zero() {

@@ -1,0 +1,46 @@
+//! With `--share-drains`, a director has every drain of the others, unless one of its services needs that server.
+
+use super::{Expected, Invariant, ServiceStatus, Snapshot, Violation};
+
+pub(super) fn check(expected: &Expected, snapshots: &[Snapshot]) -> Vec<Violation> {
+    let mut found = Vec::new();
+    if !expected.settings.shares_drains() {
+        return found;
+    }
+
+    for theirs in snapshots {
+        let servers = services(theirs).iter().flat_map(|service| &service.servers);
+        for address in servers.filter(|server| server.drained).map(|server| host(&server.address)) {
+            for ours in snapshots.iter().filter(|ours| must_drain(services(ours), address)) {
+                let detail =
+                    format!("{} has drained {address}, but {} has not", theirs.director, ours.director);
+                found.push(Invariant::Shared.violated(detail));
+            }
+        }
+    }
+    found
+}
+
+fn services(snapshot: &Snapshot) -> &[ServiceStatus] {
+    snapshot.services.as_deref().unwrap_or_default()
+}
+
+fn host(endpoint: &str) -> &str {
+    endpoint.rsplit_once(':').map_or(endpoint, |(host, _)| host)
+}
+
+/// Returns true if a host is in service, although every service could spare it.
+fn must_drain(services: &[ServiceStatus], address: &str) -> bool {
+    let mut is_in_service = false;
+    for service in services {
+        let Some(server) = service.servers.iter().find(|server| host(&server.address) == address) else {
+            continue;
+        };
+        let mut others = service.servers.iter().filter(|other| other.address != server.address);
+        if server.up && !others.any(|other| other.up && !other.drained && other.weight > 0) {
+            return false;
+        }
+        is_in_service |= !server.drained;
+    }
+    is_in_service
+}
