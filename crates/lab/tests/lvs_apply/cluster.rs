@@ -1,7 +1,7 @@
 //! Directors, the real servers 1 and 2, and a client.
 
 use std::io::{self, Read, Write};
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpStream};
 use std::thread;
 
 use lab::fixtures::units;
@@ -14,7 +14,7 @@ use lvs_protocol::tcpcheck::Server;
 use nix::ifaddrs::getifaddrs;
 use socket2::Type;
 
-use crate::files::{Files, Setup, VIP};
+use crate::files::{BOOT_FILES, Files, Setup, VIP};
 use crate::run::{Run, lvs_apply};
 use crate::web_server::WebServer;
 
@@ -31,6 +31,7 @@ impl Director {
         let host = connect(lab, files.setup, number);
         host.ok("mkdir -p /etc/lvs /etc/keepalived");
         files.write(&host);
+        files.write_to(&host, BOOT_FILES);
         Self { daemons: Vec::new(), host }
     }
 
@@ -138,6 +139,12 @@ impl Cluster {
                 self.request(service).expect("a response after the last step");
             });
         });
+    }
+
+    /// Opens a connection to each of the two servers of [`VIP`].
+    pub(crate) fn open_connections(&self) -> [TcpStream; 2] {
+        let service = self.files.setup.endpoint(VIP);
+        self.client.on_net(|| [(); 2].map(|()| TcpStream::connect(service).expect("a connection")))
     }
 
     /// Sends one request. The calling thread must be in the client's network namespace.

@@ -7,7 +7,7 @@ use lab::{Host, SECONDS, bin, wait};
 use lvs_core::sys::clock;
 
 use crate::cluster::{Cluster, connect};
-use crate::files::{Files, NEW_VIP, Setup, VIP, append, edit};
+use crate::files::{BOOT_FILES, Files, NEW_VIP, Setup, VIP, append, edit};
 use crate::run::{apply_twice, lvs_apply};
 use crate::web_server::{Condition, WebServer};
 
@@ -166,6 +166,7 @@ fn director_without_vrrpd_passes() {
     let cluster = Cluster::boot(Files::new(Setup::Recommended));
     let host = &cluster.master.host;
     edit(host, OPTIONS_FILE, "VRRPD_OPTIONS", "#VRRPD_OPTIONS");
+    edit(host, BOOT_FILES[1], "VRRPD_OPTIONS", "#VRRPD_OPTIONS");
     let _tcpcheck = units::start(host, "tcpcheck");
     edit(host, RULES_FILE, "-w 1", "-w 2");
     apply_twice(host).lists("changes", &["weight 1 to 2"]);

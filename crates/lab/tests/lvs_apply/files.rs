@@ -5,10 +5,19 @@ use std::net::{IpAddr, SocketAddr};
 use lab::Host;
 use lab::fixtures::example_cluster::FILE;
 use lab::fixtures::readme_setup::RULES_FILE;
-use lab::fixtures::units::write_options;
+use lab::fixtures::units::OPTIONS_FILE;
 
 pub(crate) const VIP: u8 = 111;
 pub(crate) const NEW_VIP: u8 = 112;
+
+/// The paths of a rules file and an options file.
+pub(crate) type Paths = [&'static str; 2];
+pub(crate) const INSTALLED: Paths = [RULES_FILE, OPTIONS_FILE];
+pub(crate) const CANDIDATES: Paths = ["/run/new-rules", "/run/new-options"];
+/// The files with which a director has booted.
+pub(crate) const BOOT_FILES: Paths = ["/run/first-rules", "/run/first-options"];
+/// The options of lvs-apply that name the [`CANDIDATES`].
+pub(crate) const BOTH_CANDIDATES: &str = "--rules /run/new-rules --options /run/new-options";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Setup {
@@ -71,15 +80,25 @@ impl Files {
 
     pub(crate) fn write(&self, host: &Host) {
         match self.setup {
-            Setup::Recommended | Setup::Ipv6 => {
-                host.write(RULES_FILE, &self.rules());
-                write_options(host, &self.tcpcheck_options(), &self.vrrpd_options());
-            }
+            Setup::Recommended | Setup::Ipv6 => self.write_to(host, INSTALLED),
             Setup::KeepalivedConf | Setup::DropIn => host.write(FILE, &self.keepalived_conf()),
         }
     }
 
-    fn rules(&self) -> String {
+    pub(crate) fn write_to(&self, host: &Host, [rules, options]: Paths) {
+        host.write(rules, &self.rules());
+        host.write(options, &self.options());
+    }
+
+    pub(crate) fn options(&self) -> String {
+        format!(
+            "TCPCHECK_OPTIONS=\"{}\"\nVRRPD_OPTIONS=\"{}\"\n",
+            self.tcpcheck_options(),
+            self.vrrpd_options()
+        )
+    }
+
+    pub(crate) fn rules(&self) -> String {
         let mut rules = String::new();
         for &vip in &self.services {
             let service = self.setup.endpoint(vip);
@@ -140,4 +159,20 @@ pub(crate) fn edit(host: &Host, path: &str, old: &str, new: &str) {
 
 pub(crate) fn append(host: &Host, path: &str, text: &str) {
     host.write(path, &(host.read(path) + text));
+}
+
+pub(crate) fn read_both(host: &Host, paths: Paths) -> [String; 2] {
+    paths.map(|path| host.read(path))
+}
+
+/// Runs `work`, and asserts that no file in /etc is added, removed or changed. The overlay holds all that a host has written.
+#[track_caller]
+pub(crate) fn leaves_etc_alone<T>(host: &Host, work: impl FnOnce() -> T) -> T {
+    let list = || host.ok(&["sh", "-c", "find /run/.over/etc/up -type f -exec sha256sum {} + | sort"]);
+    let before = list();
+    assert!(before.contains("/up/"), "the overlay is empty");
+
+    let result = work();
+    assert_eq!(list(), before);
+    result
 }

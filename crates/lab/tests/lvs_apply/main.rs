@@ -1,10 +1,14 @@
 //! `lvs-apply` refuses the slips that would break a cluster, and passes every correct change.
 #![allow(clippy::expect_used)]
 
+mod apply_directors;
+mod candidates;
 mod cluster;
 mod correct_changes;
 mod differences;
+mod editor;
 mod files;
+mod installation;
 mod obstacles;
 mod paths;
 mod released_json;

@@ -44,5 +44,5 @@ fn force_does_not_override_an_error() {
         cluster.files.write(host);
     }
     append(host, OPTIONS_FILE, "--vip 10.0.0.112\n");
-    cluster.leaves_alone("--force", "invalid").lists("errors", &["lvs-tools:3"]);
+    cluster.leaves_alone("--force", "invalid").lists("errors", &[":3:1: error: systemd ignores"]);
 }

@@ -1,7 +1,12 @@
 //! Runs `lvs-apply --json`, and examines its report.
 
+use std::env;
+use std::process::Command;
+
 use lab::{Host, Output};
 use serde_json::Value;
+
+use crate::candidates;
 
 /// If this variable is set, [`lvs_apply`] adds `--strict --yes` to each run that applies a change.
 pub(crate) const STRICT_VARIABLE: &str = "LVS_LAB_APPLY_STRICTLY";
@@ -14,9 +19,20 @@ pub(crate) struct Run {
 /// Runs the command, and asserts its `status` with the matching exit status and `changed`.
 #[track_caller]
 pub(crate) fn lvs_apply(host: &Host, options: &str, status: &str) -> Run {
-    let is_strict = status == "applied" && std::env::var_os(STRICT_VARIABLE).is_some();
+    if env::var_os(candidates::VARIABLE).is_some() {
+        if let Some(run) = candidates::repeat_run(host, options, status) {
+            return run;
+        }
+    }
+
+    let is_strict = status == "applied" && env::var_os(STRICT_VARIABLE).is_some();
     let strict = if is_strict { "--strict --yes" } else { "" };
-    let output = host.run(&format!("lvs-apply --json {strict} {options}"));
+    with_status(host.run(&format!("lvs-apply --json {strict} {options}")), status)
+}
+
+/// Reads the output of `lvs-apply --json`, and asserts its `status` with the matching exit status and `changed`.
+#[track_caller]
+pub(crate) fn with_status(output: Output, status: &str) -> Run {
     let json: Value = serde_json::from_str(&output.stdout).unwrap_or_default();
     let exit_status = match status {
         "invalid" => 2,
@@ -36,7 +52,27 @@ pub(crate) fn apply_twice(host: &Host) -> Run {
     run
 }
 
+/// Runs some of this program's tests again, with a variable that changes what [`lvs_apply`] does.
+pub(crate) fn repeat_tests(variable: &str, filters: &[&str]) {
+    let mut tests = Command::new(env::current_exe().expect("this program"));
+    let output = tests.args(filters).env(variable, "1").output().expect("the tests");
+
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success() && !text.contains(" 0 passed"), "{text}");
+}
+
 impl Run {
+    /// Returns the only entry of `copies`.
+    #[track_caller]
+    pub(crate) fn kept_copy(&self) -> &str {
+        assert_eq!(self.json["copies"].as_array().map(Vec::len), Some(1), "{}", self.output);
+        self.json["copies"][0].as_str().expect("a path")
+    }
+
+    pub(crate) fn undo_command(&self) -> &str {
+        self.json["undo"].as_str().expect("a command")
+    }
+
     /// Returns the text of each change.
     pub(crate) fn changes(&self) -> Vec<&str> {
         let changes = self.json["changes"].as_array().expect("the changes");

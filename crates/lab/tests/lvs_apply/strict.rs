@@ -1,8 +1,5 @@
 //! `--strict` asks for confirmations, and diagnoses the director after a change.
 
-use std::env;
-use std::process::Command;
-
 use lab::fixtures::example_cluster::FILE;
 use lab::fixtures::readme_setup::RULES_FILE;
 use lab::fixtures::units::OPTIONS_FILE;
@@ -10,7 +7,7 @@ use lab::{Host, SECONDS, wait};
 
 use crate::cluster::{Cluster, Director};
 use crate::files::{Files, NEW_VIP, Setup, VIP, append, edit};
-use crate::run::{STRICT_VARIABLE, lvs_apply};
+use crate::run::{STRICT_VARIABLE, lvs_apply, repeat_tests};
 use crate::web_server::{Condition, WebServer};
 
 #[track_caller]
@@ -180,9 +177,5 @@ fn interrupted_diagnosis_fails_and_can_be_repeated() {
 /// plain, because some have a server without the VIP or an unchanged director with a critical problem, which it refuses too.
 #[test]
 fn every_correct_change_passes() {
-    let mut tests = Command::new(env::current_exe().expect("this program"));
-    tests.args(["correct_changes::", "--skip", "nat_firewall_marks"]).env(STRICT_VARIABLE, "1");
-    let output = tests.output().expect("the tests");
-    let text = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success() && !text.contains(" 0 passed"), "{text}");
+    repeat_tests(STRICT_VARIABLE, &["correct_changes::", "--skip", "nat_firewall_marks"]);
 }
