@@ -79,6 +79,9 @@ release!(v0_6_0: vrrpd_record_replays);
 // Its other files are identical to those of the earlier releases.
 release!(v0_7_0: vrrpd_record_replays, tcpcheck_keeps_an_evacuation_and_undoes_reset_after);
 
+// Its other files are identical to those of the earlier releases.
+release!(v0_8_0: vrrpd_record_replays, tcpcheck_keeps_the_time_of_a_shared_drain);
+
 /// Returns the command line for the run before the upgrade. It uses the released binary if `LVS_LAB_RELEASED` is set,
 /// which is how that release's files are recorded.
 fn pre_upgrade_command(line: &str) -> String {
@@ -326,6 +329,33 @@ fn tcpcheck_keeps_an_evacuation_and_undoes_reset_after(release: &str) {
 
     host.ok("tcpcheck resume 10.0.0.1");
     director.expect(&[1, 2]);
+}
+
+fn tcpcheck_keeps_the_time_of_a_shared_drain(release: &str) {
+    const OPTIONS: &str = "--reset-after 30s --share-drains";
+    let director = Director::new(&two_servers(""));
+    let _servers = [1001, 1002].map(|port| director.serve(port));
+    let host = &director.host;
+    let stamp_in = |text: &str| {
+        let state: serde_json::Value = serde_json::from_str(text).expect("a state file");
+        state["drain_stamps"]["10.0.0.1"].as_u64().expect("the time of the drain")
+    };
+    let saved = || host.ok(&["sh", "-c", "cat /run/lvs/tcpcheck-*.json"]);
+
+    let watch = host.spawn(&pre_upgrade_command(&format!("{TCPCHECK} {OPTIONS}")));
+    watch.wait_for_line("watching", 5 * SECONDS);
+    // No vrrpd relays the drain, so nobody confirms it.
+    host.run(&pre_upgrade_command("tcpcheck drain 10.0.0.1"));
+    watch.kill();
+    use_released_file(release, host, "tcpcheck-shared.json", "/run/lvs/tcpcheck-*.json");
+    let stamp = stamp_in(&saved());
+
+    let _watch = director.watch(OPTIONS);
+    assert!(host.tcpcheck_status().services[0].servers[0].drained);
+
+    host.run("tcpcheck resume 10.0.0.1");
+    director.expect(&[1, 2]);
+    assert!(stamp_in(&saved()) > stamp, "the resume must win on the other directors");
 }
 
 const RULES: &str = "\

@@ -9,7 +9,7 @@ use lab::fixtures::readme_setup::RULES_FILE;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
-use crate::files::{Files, NEW_VIP, Setup, VIP, edit};
+use crate::files::{BOTH_CANDIDATES, CANDIDATES, Files, NEW_VIP, Setup, VIP, edit};
 
 /// The keys whose strings are meant for programs.
 const STABLE_STRINGS: [&str; 4] = ["status", "kind", "code", "result"];
@@ -92,6 +92,16 @@ fn strict_reports_are_compatible(release: &str) {
     compare(release, host, "--strict", "strict-unhealthy");
 }
 
+fn reports_of_candidates_are_compatible(release: &str) {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    cluster.files.with_health_page("/helthz").write_to(host, CANDIDATES);
+    compare(release, host, BOTH_CANDIDATES, "candidates-refused");
+
+    cluster.files.with_health_page("/ready").write_to(host, CANDIDATES);
+    compare(release, host, BOTH_CANDIDATES, "candidates-applied");
+}
+
 #[test]
 fn v0_5_0() {
     reports_are_compatible("v0_5_0");
@@ -107,6 +117,13 @@ fn v0_6_0() {
 fn v0_7_0() {
     reports_are_compatible("v0_7_0");
     strict_reports_are_compatible("v0_7_0");
+}
+
+#[test]
+fn v0_8_0() {
+    reports_are_compatible("v0_8_0");
+    strict_reports_are_compatible("v0_8_0");
+    reports_of_candidates_are_compatible("v0_8_0");
 }
 
 #[test]
