@@ -16,6 +16,25 @@ pub(crate) fn list(director: &Director) -> Vec<Change> {
     changes
 }
 
+/// Returns what the daemons lack after a reload, of the `tested` files and of those that they read `now`.
+///
+/// The drains are compared only with the latter, because the admin or another director may have changed them since the tests.
+pub(crate) fn unapplied(tested: &Director, now: &Director) -> Vec<Change> {
+    let mut missing = of_vips(&now.vips.running, &tested.vips.planned);
+    for mut change in of_services(&now.services.running, &tested.services.planned) {
+        if let Change::Server { details, .. } = &mut change {
+            details.retain(|detail| !matches!(detail, ServerChange::Drained | ServerChange::Resumed));
+            if details.is_empty() {
+                continue;
+            }
+        }
+        missing.push(change);
+    }
+
+    missing.extend(list(now));
+    missing
+}
+
 fn with_settings<T>(mut changes: Vec<Change>, plan: &Plan<T>, daemon: &str) -> Vec<Change> {
     changes.extend(plan.differences.iter().cloned().map(Change::Setting));
     // The files may differ in a line that has no effect on the daemon, which must still load them.
@@ -25,14 +44,14 @@ fn with_settings<T>(mut changes: Vec<Change>, plan: &Plan<T>, daemon: &str) -> V
     changes
 }
 
-pub(crate) fn of_vips(old: &[Vip], new: &[Vip]) -> Vec<Change> {
+fn of_vips(old: &[Vip], new: &[Vip]) -> Vec<Change> {
     let (old, new) = (addresses(old), addresses(new));
     let removed = old.difference(&new).copied().map(Change::RemovedVip);
     let added = new.difference(&old).copied().map(Change::AddedVip);
     removed.chain(added).collect()
 }
 
-pub(crate) fn of_services(old: &[Service], new: &[Service]) -> Vec<Change> {
+fn of_services(old: &[Service], new: &[Service]) -> Vec<Change> {
     let (old_by_name, new_by_name) = (by_name(old), by_name(new));
     let mut changes = Vec::new();
     for service in old.iter().filter(|service| !new_by_name.contains_key(service.name.as_str())) {
@@ -142,6 +161,20 @@ mod tests {
             "- unsaved edit -d -t 10.0.0.111:80 -r 10.0.0.9:80",
         ];
         assert_eq!(lines(&director), expected);
+    }
+
+    #[test]
+    fn drain_that_arrives_during_the_reload_is_not_missing() {
+        let (tested, mut now) = (cluster(), cluster());
+        now.services.running[0].servers[0].is_drained = true;
+        assert_eq!(unapplied(&tested, &now).len(), 1, "a drain file that was not loaded");
+
+        now.services.planned[0].servers[0].is_drained = true;
+        assert!(unapplied(&tested, &now).is_empty());
+
+        now.services.running[0].servers[0].weight = 5;
+        now.services.planned[0].servers[0].weight = 5;
+        assert_eq!(unapplied(&tested, &now).len(), 1, "a weight that was not tested");
     }
 
     #[test]

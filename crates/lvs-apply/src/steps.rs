@@ -183,10 +183,7 @@ fn reload() -> Result<(), CommandError> {
 fn confirm(tested: &Director) -> Result<(), CommandError> {
     let wait = Wait::start(CONFIRMATION_TIMEOUT).map_err(WaitError::from)?;
     loop {
-        let now = read_director(None)?;
-        let mut missing = compare::of_vips(&now.vips.running, &tested.vips.planned);
-        missing.extend(compare::of_services(&now.services.running, &tested.services.planned));
-        missing.extend(compare::list(&now));
+        let missing = compare::unapplied(tested, &read_director(None)?);
         let Some(first) = missing.first() else { return Ok(()) };
         if wait.pause(CONFIRMATION_INTERVAL).is_err() {
             return Err(CommandError::Failed(format!("the daemons do not run what was tested: {first}")));
