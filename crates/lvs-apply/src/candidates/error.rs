@@ -14,6 +14,11 @@ pub(crate) enum CandidateError {
     )]
     KeepalivedConf(PathBuf),
     #[error(
+        "this host would start the keepalived command, which reads neither file\n\
+         help: to use the separate units, first run 'systemctl enable lvs-director.target'"
+    )]
+    DropIn,
+    #[error(
         "the options name no rules file\nhelp: give TCPCHECK_OPTIONS the option --rules with an absolute path"
     )]
     NoRulesFile,

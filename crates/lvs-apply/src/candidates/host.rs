@@ -29,8 +29,11 @@ pub(super) fn rules_file(new_options: Option<&[u8]>) -> Result<Option<PathBuf>, 
                 config = invocation.config_file();
             }
         }
-        if presence.compatibility() == Compatibility::Keepalived {
-            config = config.or(Some(DEFAULT_PATH.into()));
+        if config.is_none() && presence.compatibility() == Compatibility::Keepalived {
+            if !has_default {
+                return Err(CandidateError::DropIn);
+            }
+            config = Some(DEFAULT_PATH.into());
         }
 
         if let Some(path) = config {
