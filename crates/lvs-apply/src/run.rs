@@ -89,8 +89,10 @@ pub(crate) fn on_candidates(sources: &Sources, mode: Mode, format: Format) -> Re
         let is_refused = matches!(report.status, Status::Refused | Status::Invalid);
         if !(sources.is_edit() && is_refused && offers_another_edit()) {
             let yes = if report.lacks_only_confirmation() || mode.yes { " --yes" } else { "" };
+            let needs_correction = is_refused && !report.lacks_only_confirmation();
+            let condition = if needs_correction { "once that is corrected" } else { "to go on" };
             format.remark(&format!(
-                "The change is kept in {paths}\nhelp: to go on: {}{yes}",
+                "The change is kept in {paths}\nhelp: {condition}: {}{yes}",
                 candidates.command()
             ));
             return report;
