@@ -144,6 +144,8 @@ fn survival_is_not_promised_while_the_backup_lacks_a_vip() {
 #[test]
 fn vip_whose_only_service_was_deleted_is_failing() {
     let cluster = twins();
+    // The backup would take over from a master without usable servers, and only a master gives a verdict.
+    cluster.sh("d2", "stop vrrpd");
     cluster.sh(
         "d1",
         "sed -i 's/--nopreempt/--vip 10.0.0.200 --vip 10.0.0.201 &/' /etc/default/lvs-tools; vrrpd reload --all
