@@ -5,3 +5,5 @@
 pub use crate::ipvs::expiry::parse_for_sync;
 #[cfg(feature = "sys")]
 pub use crate::sys::kernel_version::KernelVersion;
+#[cfg(feature = "sys")]
+pub use crate::sys::sleep::sleep;

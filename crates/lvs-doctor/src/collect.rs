@@ -11,12 +11,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use lvs_core::addr::Endpoint;
-use lvs_core::internal::KernelVersion;
+use lvs_core::internal::{KernelVersion, sleep};
 use lvs_core::runtime::config;
 use lvs_core::runtime::daemon::start_failure;
 use lvs_core::runtime::firewall::{Ruleset, rulesets};
 use lvs_core::sys::clock;
-use lvs_core::sys::poll::Poll;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::time::Time;
 use lvs_protocol::doctor::Code;
@@ -88,7 +87,7 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
 
     if let Some(before) = &evidence.daemons.vrrp_before {
         let next_sample = (sampled_at + sample_interval(before)).min(start + MAX_SAMPLE_DELAY);
-        Poll::new()?.wait(Some(next_sample), &mut Vec::new())?;
+        sleep(next_sample.since(clock::now()));
         vrrp = start_status("vrrpd", &evidence.daemons);
     }
     // A slow probe may have used up the time, which must not make the daemon look unresponsive.

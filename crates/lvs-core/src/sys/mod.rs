@@ -18,6 +18,7 @@ pub mod resolver;
 pub mod rtnl;
 pub mod run_dir;
 pub mod signals;
+pub(crate) mod sleep;
 pub mod socket;
 pub mod sysctl;
 pub mod terminal;

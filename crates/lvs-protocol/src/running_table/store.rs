@@ -10,8 +10,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use lvs_core::internal::sleep;
 use lvs_core::sys::lock::Lock;
-use lvs_core::sys::poll::Poll;
 use lvs_core::sys::{clock, file, netns, run_dir};
 use lvs_core::time::Time;
 use serde::de::DeserializeOwned;
@@ -275,7 +275,7 @@ impl Store {
             if lock.is_some() || clock::now() >= deadline {
                 return Ok(lock);
             }
-            Poll::new()?.wait(Some(clock::now() + LOCK_RETRY_DELAY), &mut Vec::new())?;
+            sleep(LOCK_RETRY_DELAY);
         }
     }
 }

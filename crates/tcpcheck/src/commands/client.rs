@@ -7,10 +7,9 @@ use std::time::Duration;
 
 use clap::Args;
 use lvs_core::conf::schema::Tool;
+use lvs_core::internal::sleep;
 use lvs_core::runtime::cli::{Candidate, typed_option_value};
-use lvs_core::sys::clock;
 use lvs_core::sys::output::{Results, print_error, stdout};
-use lvs_core::sys::poll::Poll;
 use lvs_protocol::tcpcheck::{Client, Request, Server, WARNING_PREFIX};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -93,7 +92,7 @@ pub(crate) fn status(args: &StatusArgs) -> anyhow::Result<u8> {
         if !args.watch || Results::is_closed() {
             return Ok(u8::from(!status.is_healthy()));
         }
-        Poll::new()?.wait(Some(clock::now() + Duration::from_secs(1)), &mut Vec::new())?;
+        sleep(Duration::from_secs(1));
     }
 }
 

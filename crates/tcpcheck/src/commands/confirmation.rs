@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::Result;
+use lvs_core::internal::sleep;
 use lvs_core::sys::clock;
-use lvs_core::sys::poll::Poll;
 use lvs_protocol::shared_drains::{Confirmation, Confirmations};
 use lvs_protocol::tcpcheck::{Client, Drained};
 
@@ -84,6 +84,6 @@ pub(super) fn wait(daemon: &Client, servers: &[Drained]) -> Result<Option<Spread
             return Ok(Some(spread));
         }
 
-        Poll::new()?.wait(Some(clock::now() + POLL_INTERVAL), &mut Vec::new())?;
+        sleep(POLL_INTERVAL);
     }
 }

@@ -9,7 +9,7 @@ use lvs_core::conf::model::Global;
 use lvs_core::conf::schema::{TOP, Tool};
 use lvs_core::conf::{Config, Diag, Parsed, Severity};
 use lvs_core::desired;
-use lvs_core::internal::KernelVersion;
+use lvs_core::internal::{KernelVersion, sleep};
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::sysctl_advice::{self, Setting};
 use lvs_core::ipvs::table::Table;
@@ -22,7 +22,6 @@ use lvs_core::runtime::ownership::service_owner::{self, ServiceOwner, ServiceOwn
 use lvs_core::runtime::ownership::table_owner::OwnerError;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::output::{Results, print_error};
-use lvs_core::sys::poll::Poll;
 use lvs_core::sys::process::{memory, sched_mlock};
 use lvs_core::sys::{clock, run_dir};
 use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
@@ -360,8 +359,7 @@ fn claim(args: &WatchArgs, config: &Config) -> anyhow::Result<ServiceOwner> {
             Err(ServiceOwnerError::Table(OwnerError::Taken(_)) | ServiceOwnerError::Wanted(..))
                 if clock::now() < until =>
             {
-                let soon = clock::now() + Duration::from_millis(50);
-                Poll::new()?.wait(Some(soon), &mut Vec::new())?;
+                sleep(Duration::from_millis(50));
             }
             Err(ServiceOwnerError::Table(OwnerError::Taken(who))) => {
                 bail!("{who} keeps the IPVS table here; stop it first")

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use lvs_core::addr::Prefix;
+use lvs_core::internal::sleep;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_core::sys::poll::Poll;
 use lvs_core::time::Time;
 use lvs_protocol::vrrpd::{Agreement, OtherDirector, Report, State};
 
@@ -62,7 +62,7 @@ fn read_current(socket: &str, started: Time, differs: fn(&OtherDirector) -> bool
         if waited >= CHECKSUMS_TIMEOUT || !report.directors.iter().flatten().any(is_outdated) {
             return Ok(report);
         }
-        Poll::new()?.wait(Some(clock::now() + POLL_INTERVAL), &mut Vec::new())?;
+        sleep(POLL_INTERVAL);
     }
 }
 

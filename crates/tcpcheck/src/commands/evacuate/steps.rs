@@ -5,13 +5,12 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use lvs_core::addr::Endpoint;
-use lvs_core::internal::KernelVersion;
+use lvs_core::internal::{KernelVersion, sleep};
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs;
 use lvs_core::sys::output::Results;
-use lvs_core::sys::poll::Poll;
 use lvs_core::text::pluralize;
 use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
 use lvs_protocol::tcpcheck::{Client, Drained, Request, RequestError, Status};
@@ -291,7 +290,7 @@ impl<'a> Evacuation<'a> {
             return Ok(());
         }
 
-        Poll::new()?.wait(Some(clock::now() + FLUSH_TIME), &mut Vec::new())?;
+        sleep(FLUSH_TIME);
         // The daemon goes by its configuration, which lacks persistence that was added by hand.
         if let Some((key, server)) = read_entries(&leaving)?.first() {
             bail!(

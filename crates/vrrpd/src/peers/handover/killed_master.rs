@@ -6,6 +6,7 @@
 use std::io;
 use std::time::Duration;
 
+use lvs_core::internal::sleep;
 use lvs_core::ipvs::plan::DaemonRole;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
@@ -95,7 +96,7 @@ fn hand_over(instances: &mut [Instance], network: &mut NetworkIo) -> io::Result<
             }
         }
     }
-    sleep(VIP_LINGER_TIME)?;
+    sleep(VIP_LINGER_TIME);
     let mut removed = Vec::new();
     for vip in instances.iter().flat_map(|instance| &instance.spec.vips) {
         if network.remove_vip(vip) == Ok(true) {
@@ -103,16 +104,8 @@ fn hand_over(instances: &mut [Instance], network: &mut NetworkIo) -> io::Result<
             removed.push(vip.clone());
         }
     }
-    sleep(ARP_SETTLE_TIME)?;
+    sleep(ARP_SETTLE_TIME);
     Ok(removed)
-}
-
-fn sleep(time: Duration) -> io::Result<()> {
-    let end = clock::now() + time;
-    while clock::now() < end {
-        Poll::new()?.wait(Some(end), &mut Vec::new())?;
-    }
-    Ok(())
 }
 
 fn is_successor(instance: &Instance, incoming: &Incoming<'_>) -> bool {
