@@ -24,6 +24,12 @@ impl KernelVersion {
         Self::parse(&file::read_to_string("/proc/sys/kernel/osrelease").ok()?)
     }
 
+    /// Returns true if IPVS drops a server's connections when the server is removed while `expire_nodest_conn` is on.
+    /// Older kernels drop each one at its next packet.
+    pub fn flushes_removed_servers(self) -> bool {
+        self >= Self::new(5, 9)
+    }
+
     /// Parses a release as `uname -r` prints it, such as `4.18.0-553.el8.x86_64`.
     fn parse(release: &str) -> Option<Self> {
         let (major, rest) = release.split_once('.')?;

@@ -56,7 +56,7 @@ impl ResetSysctls {
             nodest: Lease::new(ExpireNodestConn),
             template: Lease::new(ExpireQuiescentTemplate),
             orphans: Orphans::default(),
-            flushes: KernelVersion::running().is_some_and(|running| running >= KernelVersion::new(5, 9)),
+            flushes: KernelVersion::running().is_some_and(KernelVersion::flushes_removed_servers),
             idle: BTreeSet::new(),
             arrivals_end: Time::ZERO,
             due: None,

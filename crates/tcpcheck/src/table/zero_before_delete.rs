@@ -13,7 +13,7 @@ use lvs_core::ipvs::table::{Server, Table};
 
 /// Returns true if this kernel needs the weight 0, or if its version is unknown.
 pub(crate) fn is_needed(kernel: Option<KernelVersion>) -> bool {
-    kernel.is_none_or(|version| version < KernelVersion::new(5, 9))
+    !kernel.is_some_and(KernelVersion::flushes_removed_servers)
 }
 
 /// A list of operations, with an edit to weight 0 in front of each deletion of a server.

@@ -112,7 +112,7 @@ impl<'a> Evacuation<'a> {
             }
         }
 
-        let drops_at_once = KernelVersion::running() >= Some(KernelVersion::new(5, 9));
+        let drops_at_once = KernelVersion::running().is_some_and(KernelVersion::flushes_removed_servers);
         let layout = Layout::read(entries.iter().map(|(_, server)| server.addr))?;
         let may_loop = !IpvsSysctl::ExpireNodestConn.is_safe_in(layout);
         let daemon = args.daemon.client()?;
