@@ -48,6 +48,7 @@ use crate::notify::events_output::EventOutput;
 use crate::rules::{self, HostServices, Rules};
 use crate::scale_out::by_vip::LocalVips;
 use crate::scale_out::mh_order::sort_mh_servers;
+use crate::sysctls::pause;
 use crate::table::Writer;
 use crate::table::backup_only::disable_forwarding_until_master;
 use crate::table::reconcile::Reconciler;
@@ -207,6 +208,8 @@ fn open_table(args: &WatchArgs, config: &Config) -> anyhow::Result<(KernelTable,
         Ok(owner)
     })?;
     disable_forwarding_until_master(config, &mut client);
+    // The previous daemon may have been killed while it sorted servers.
+    pause::end_pause();
 
     let mut writer = Writer::new(client);
     if args.announce.is_some() {

@@ -6,7 +6,7 @@
 pub(crate) mod demand;
 pub(crate) mod lease;
 mod orphans;
-mod pause;
+pub(crate) mod pause;
 pub(crate) mod reset_after;
 pub(crate) mod roll;
 

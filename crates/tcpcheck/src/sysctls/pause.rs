@@ -30,7 +30,7 @@ pub(super) fn without_expiry<T>(write: impl FnOnce() -> T) -> T {
 }
 
 /// Turns the sysctl on again, if this daemon or a killed one has turned it off.
-pub(super) fn end_pause() {
+pub(crate) fn end_pause() {
     let Ok(marker) = marker_file() else { return };
     if !marker.exists() {
         return;

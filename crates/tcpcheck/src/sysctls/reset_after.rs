@@ -50,7 +50,6 @@ pub(crate) struct ResetSysctls {
 impl ResetSysctls {
     /// Creates the state of a daemon without `--reset-after`.
     pub(crate) fn new() -> Self {
-        pause::end_pause();
         Self {
             is_enabled: false,
             nodest: Lease::new(ExpireNodestConn),
