@@ -6,37 +6,23 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use clap::Args;
 use lvs_core::draining::RemainingConnections;
-use lvs_core::runtime::cli::{Wait, dynamic_candidates};
+use lvs_core::runtime::cli::Wait;
 use lvs_core::sys::clock;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::options_file::is_reset_after_running;
-use lvs_protocol::tcpcheck::{Client, ClientError, DrainMode, Drained, Request, RequestError, SilentVip};
+use lvs_protocol::tcpcheck::{Client, ClientError, DrainMode, Drained, Request, RequestError};
 
-use super::client::{SocketArgs, print_response, real_servers, warn};
+use super::client::{print_response, warn};
 use super::other_addresses::warn_of_other_addresses;
 use super::other_directors::{
     find_missing_vip, report_confirmations, warn_of_different_drains, warn_of_unshared_drain,
 };
+use super::servers::{MAX_SERVERS_PER_REQUEST, ServersArgs, entries, wait_for_all};
 use super::{drain_wait, evacuate};
-use crate::sysctls::roll::{Sysctls, restore_killed_evacuation};
-
-/// This many IPv6 addresses with ports fit into a request of 4096 bytes.
-pub(super) const MAX_SERVERS_PER_REQUEST: usize = 80;
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
-
-/// The real servers that `tcpcheck drain` or `tcpcheck resume` acts on.
-#[derive(Debug, Args)]
-pub(crate) struct ServersArgs {
-    /// Real servers; an address without a port selects all of its ports
-    #[arg(required = true, value_name = "ADDRESS[:PORT]", add = dynamic_candidates(real_servers))]
-    pub servers: Vec<Drained>,
-    /// The daemon to send the command to
-    #[command(flatten)]
-    pub daemon: SocketArgs,
-}
+use crate::sysctls::roll::restore_killed_evacuation;
 
 /// The arguments of `tcpcheck drain`.
 #[derive(Debug, Args)]
@@ -102,38 +88,6 @@ fn resume_now(daemon: &Client, args: &ServersArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Repeats a [readiness](crate::control::readiness) request until all servers are ready in the same round.
-pub(crate) fn wait_for_all(
-    daemon: &Client,
-    servers: &[Drained],
-    wait: &Wait,
-    request: impl Fn(Drained) -> Request,
-) -> anyhow::Result<()> {
-    'round: loop {
-        for server in servers {
-            let obstacle = daemon.send(&request(*server))?;
-            if !obstacle.is_empty() {
-                if let Err(why) = wait.pause(POLL_INTERVAL) {
-                    bail!("{why} while waiting for {obstacle}{}", silent_vip_hint(daemon, *server));
-                }
-                continue 'round;
-            }
-        }
-        return Ok(());
-    }
-}
-
-/// Returns a line to append to an error if the server may lack a VIP, and otherwise an empty string.
-pub(super) fn silent_vip_hint(daemon: &Client, server: Drained) -> String {
-    let Ok(status) = daemon.status() else { return String::new() };
-    let entries = status.services.iter().flat_map(|service| &service.servers);
-    let selected = entries.filter(|entry| entry.address.parse().is_ok_and(|at| server.selects(at)));
-    match SilentVip::among(selected).first() {
-        Some(silent) => format!("\n{silent}"),
-        None => String::new(),
-    }
-}
-
 /// Drains or resumes the servers, in one request if the daemon accepts that.
 fn change(args: &ServersArgs, request: impl Fn(Vec<Drained>) -> Request) -> anyhow::Result<()> {
     let (daemon, for_all) = (args.daemon.client()?, request(args.servers.clone()));
@@ -156,18 +110,6 @@ fn change(args: &ServersArgs, request: impl Fn(Vec<Drained>) -> Request) -> anyh
     Ok(())
 }
 
-/// Returns the IPVS table entries of the selected servers.
-pub(super) fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
-    let mut entries = drain_wait::TableEntries::new();
-    for server in &args.servers {
-        match args.daemon.client()?.entries(*server) {
-            Err(ClientError::Unsupported) => entries.extend(drain_wait::find_in_table(*server)?),
-            response => entries.extend(response?),
-        }
-    }
-    Ok(entries)
-}
-
 /// Counts the servers' connections, without loading IPVS.
 fn count_connections(args: &ServersArgs) -> anyhow::Result<RemainingConnections> {
     if !Path::new("/proc/net/ip_vs").exists() {
@@ -187,16 +129,6 @@ fn warn_of_returning_clients(left: RemainingConnections) {
         return;
     };
     warn(&format!("{clients} can still reach a drained server; to move them, use --evacuate --wait 10m"));
-}
-
-/// Restores the sysctls at the end of a roll or an evacuation.
-pub(super) fn restore_sysctls(sysctls: &Sysctls, daemon: &Client) {
-    match sysctls.restore() {
-        // A daemon that does not respond now reads the sysctls again within a minute.
-        Ok(true) => _ = daemon.send(&Request::RollEnded),
-        Ok(false) => {}
-        Err(e) => warn(&format!("cannot restore {e}")),
-    }
 }
 
 /// Runs `tcpcheck drain`. With `--wait`, it waits until the servers have no connections.

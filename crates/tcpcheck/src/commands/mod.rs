@@ -16,5 +16,6 @@ mod other_addresses;
 mod other_directors;
 pub(crate) mod plan;
 pub(crate) mod roll;
+mod servers;
 pub(crate) mod status_plain;
 mod status_terminal;

@@ -8,7 +8,7 @@ use lvs_core::sys::rtnl::{Neighbour, Rtnl};
 use lvs_protocol::tcpcheck::{Drained, Status};
 
 use super::client::warn;
-use super::drain::ServersArgs;
+use super::servers::ServersArgs;
 
 /// Behind a router with proxy ARP, all servers have the same MAC address.
 const MAX_WARNINGS: usize = 4;

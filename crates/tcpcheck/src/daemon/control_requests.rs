@@ -4,10 +4,9 @@ use anyhow::bail;
 use lvs_core::runtime::daemon::control_socket;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_core::time::Time;
 use lvs_protocol::options_file::{DaemonOptions, Invocation, Scope};
 use lvs_protocol::plan::Settings;
-use lvs_protocol::tcpcheck::{Drained, Request, RequestError, Status, encode_response};
+use lvs_protocol::tcpcheck::{Request, RequestError, Status, encode_response};
 
 use super::Daemon;
 use super::args::WatchArgs;
@@ -19,7 +18,6 @@ use crate::control::services_json::running_services;
 use crate::control::settings_json::summarize;
 use crate::control::status_json::{mask_options, snapshot};
 use crate::control::{metrics, readiness};
-use crate::drain::drain_list::DrainList;
 use crate::passive::connection_counts::Counts;
 
 /// A client's request for the status.
@@ -126,30 +124,6 @@ impl Daemon {
         for (check, due) in self.monitor.skip_warmup(clock::now()) {
             self.engine.schedule(check, due);
         }
-    }
-
-    /// Saves a drain first, so that it survives a restart, and applies it to the table before the client gets the response.
-    pub(super) fn change_drains(&mut self, line: &str, request: &DrainRequest) -> anyhow::Result<String> {
-        let drains = self.stamped(request);
-        if let Err(why) = self.write_state(&drains) {
-            log::error!("'{line}' is not done: {why}");
-            bail!("'{line}' is not done: {why}");
-        }
-
-        self.apply_drains(drains, &request.servers, clock::now());
-        self.send_drains();
-        Ok(request.response(&self.monitor))
-    }
-
-    /// Replaces the drain list, and writes the table. The new states of `servers` replace their manual edits.
-    pub(super) fn apply_drains(&mut self, drains: DrainList, servers: &[Drained], now: Time) {
-        for server in servers {
-            self.monitor.replace_manual_edits(*server);
-        }
-        self.monitor.set_drains(drains, now);
-        self.adopt_edits_before_write(None, now);
-        self.apply_changes(now);
-        self.publish_checksums(now);
     }
 
     pub(super) fn respond_with_status(&mut self, request: StatusRequest, unsaved_changes: Option<usize>) {

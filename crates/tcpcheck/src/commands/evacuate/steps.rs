@@ -23,12 +23,12 @@ use super::preconditions::{
 };
 use crate::commands::client::{print_response, warn};
 use crate::commands::confirmation;
-use crate::commands::drain::{MAX_SERVERS_PER_REQUEST, ServersArgs, entries, restore_sysctls};
 use crate::commands::drain_wait::{
     DrainWait, TableEntries, check_still_drained, read_entries, stays_drained,
 };
 use crate::commands::other_addresses::warn_of_other_addresses;
 use crate::commands::other_directors::warn_of_unshared_drain;
+use crate::commands::servers::{MAX_SERVERS_PER_REQUEST, ServersArgs, entries, restore_sysctls};
 use crate::drain::evacuation::{is_mark, is_udp, must_leave};
 use crate::scale_out::by_vip::LocalVips;
 use crate::sysctls::lease;

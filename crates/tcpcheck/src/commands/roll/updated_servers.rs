@@ -12,7 +12,7 @@ use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::{Client, Drained, RollState};
 
 use super::observation::{Failure, Verdict, after_settling, has_only_paused, without_outages};
-use crate::commands::drain::silent_vip_hint;
+use crate::commands::servers::silent_vip_hint;
 
 /// The servers that a roll has updated so far.
 pub(super) struct UpdatedServers {

@@ -1,4 +1,5 @@
-//! Connects evacuations and shared drains to the event loop.
+//! Connects drains, evacuations and shared drains to the event loop.
 
+mod changes;
 mod evacuation;
 pub(super) mod sharing;

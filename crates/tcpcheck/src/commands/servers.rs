@@ -1,0 +1,81 @@
+//! The servers that a command names, and the steps that drains, evacuations and rolls have in common.
+
+use std::time::Duration;
+
+use anyhow::bail;
+use clap::Args;
+use lvs_core::runtime::cli::{Wait, dynamic_candidates};
+use lvs_protocol::tcpcheck::{Client, ClientError, Drained, Request, SilentVip};
+
+use super::client::{SocketArgs, real_servers, warn};
+use super::drain_wait;
+use crate::sysctls::roll::Sysctls;
+
+/// This many IPv6 addresses with ports fit into a request of 4096 bytes.
+pub(super) const MAX_SERVERS_PER_REQUEST: usize = 80;
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The real servers that `tcpcheck drain` or `tcpcheck resume` acts on.
+#[derive(Debug, Args)]
+pub(crate) struct ServersArgs {
+    /// Real servers; an address without a port selects all of its ports
+    #[arg(required = true, value_name = "ADDRESS[:PORT]", add = dynamic_candidates(real_servers))]
+    pub servers: Vec<Drained>,
+    /// The daemon to send the command to
+    #[command(flatten)]
+    pub daemon: SocketArgs,
+}
+
+/// Repeats a [readiness](crate::control::readiness) request until all servers are ready in the same round.
+pub(crate) fn wait_for_all(
+    daemon: &Client,
+    servers: &[Drained],
+    wait: &Wait,
+    request: impl Fn(Drained) -> Request,
+) -> anyhow::Result<()> {
+    'round: loop {
+        for server in servers {
+            let obstacle = daemon.send(&request(*server))?;
+            if !obstacle.is_empty() {
+                if let Err(why) = wait.pause(POLL_INTERVAL) {
+                    bail!("{why} while waiting for {obstacle}{}", silent_vip_hint(daemon, *server));
+                }
+                continue 'round;
+            }
+        }
+        return Ok(());
+    }
+}
+
+/// Returns a line to append to an error if the server may lack a VIP, and otherwise an empty string.
+pub(super) fn silent_vip_hint(daemon: &Client, server: Drained) -> String {
+    let Ok(status) = daemon.status() else { return String::new() };
+    let entries = status.services.iter().flat_map(|service| &service.servers);
+    let selected = entries.filter(|entry| entry.address.parse().is_ok_and(|at| server.selects(at)));
+    match SilentVip::among(selected).first() {
+        Some(silent) => format!("\n{silent}"),
+        None => String::new(),
+    }
+}
+
+/// Returns the IPVS table entries of the selected servers.
+pub(super) fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
+    let mut entries = drain_wait::TableEntries::new();
+    for server in &args.servers {
+        match args.daemon.client()?.entries(*server) {
+            Err(ClientError::Unsupported) => entries.extend(drain_wait::find_in_table(*server)?),
+            response => entries.extend(response?),
+        }
+    }
+    Ok(entries)
+}
+
+/// Restores the sysctls at the end of a roll or an evacuation.
+pub(super) fn restore_sysctls(sysctls: &Sysctls, daemon: &Client) {
+    match sysctls.restore() {
+        // A daemon that does not respond now reads the sysctls again within a minute.
+        Ok(true) => _ = daemon.send(&Request::RollEnded),
+        Ok(false) => {}
+        Err(e) => warn(&format!("cannot restore {e}")),
+    }
+}
