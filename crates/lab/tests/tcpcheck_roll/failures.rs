@@ -151,11 +151,12 @@ fn the_next_roll_restores_the_sysctls_of_a_killed_one() {
 }
 
 #[test]
-fn a_refused_evacuation_keeps_the_sysctls_of_a_killed_roll() {
+fn a_refused_evacuation_or_roll_keeps_the_sysctls_of_a_killed_roll() {
     let (director, _daemons) = master();
     roll_until(&director, "updating").kill();
 
     assert_refused(&director, "tcpcheck drain 10.0.0.2 --evacuate --wait 1m", 1, "nothing is");
+    assert_refused(&director, "tcpcheck roll 10.0.0.2 -- true", 1, "nothing is updated");
     // A resume would restore the sysctls of a killed evacuation.
     director.host.ok("tcpcheck resume 10.0.0.2");
     assert_eq!(sysctls(&director.host), "1\n1\n");

@@ -97,7 +97,10 @@ pub(crate) fn run(args: &RollArgs) -> Result<u8> {
     }
     sort_plan(&mut plan);
 
+    // After a refusal, the sysctls of a killed roll must stay, because its update may still run.
     let mut sysctls = Sysctls::lock()?;
+    check_plan(&plan, &LocalVips::read()?).context("nothing is updated")?;
+
     let result = roll_all(args, &daemon, &program, &plan, &mut sysctls);
     restore_sysctls(&sysctls, &daemon);
     result.map(|()| 0)
@@ -110,7 +113,6 @@ fn roll_all(
     plan: &[(Drained, RollState)],
     sysctls: &mut Sysctls,
 ) -> Result<()> {
-    check_plan(plan, &LocalVips::read()?).context("nothing is updated")?;
     if let Some(weakness) = plan.iter().find_map(|(_, state)| state.weak_checks.as_ref()) {
         warn(&format!(
             "{weakness}, so a broken release may reach every server; check the application with 'tcpcheck watch --check' or HTTP_GET"
