@@ -150,6 +150,29 @@ fn sticky_clients_of_another_drained_server_prevent_it() {
 }
 
 #[test]
+fn roll_names_another_drained_server_only_if_it_moves_its_sticky_clients() {
+    const WARNING: &str = "10.0.0.1:80 has weight 0, so its sticky clients move too";
+    let site = Site::new(STICKY);
+    site.director.ok("ipvsctl -a -t 10.0.1.100:80 -r 10.0.0.3 -g -w 0");
+    let _open = on_first_server(&site, || site.idle_connections());
+    site.servers[1].0.ok("ip address add 10.0.0.4/16 dev ens192");
+    site.director.ok("ipvsctl -a -t 10.0.1.100:80 -r 10.0.0.4 -g");
+    site.director.ok("tcpcheck resume 10.0.0.4 --wait 20s");
+    site.director.ok("tcpcheck drain 10.0.0.1");
+    let roll = || {
+        let output = site.director.run_for("tcpcheck roll --settle 0 10.0.0.2 -- true", 60 * SECONDS);
+        assert_eq!(output.status, 0, "{output}");
+        output.stderr
+    };
+
+    let warnings = roll();
+    assert!(warnings.contains(WARNING) && !warnings.contains("10.0.0.3"), "{warnings}");
+
+    site.director.ok("sysctl -w net.ipv4.vs.expire_quiescent_template=1");
+    assert!(!roll().contains(WARNING));
+}
+
+#[test]
 fn scheduler_without_a_fallback_prevents_it() {
     let site = Site::new(("-s dh", "-g"));
     expect_exit(&site.director.spawn(&format!("{EVACUATE} 1m")), 1, &["scheduler dh", "--now"]);

@@ -3,6 +3,7 @@
 //! `preconditions` decides when a server may be updated, `steps` drains, updates and resumes it, and `observation` decides whether
 //! it works afterwards. The daemon records which drains belong to a roll, and [`crate::sysctls::roll`] what it has changed on the host.
 
+mod bystanders;
 mod observation;
 mod preconditions;
 mod steps;

@@ -14,6 +14,7 @@ use lvs_core::time::parse_duration;
 use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
 use lvs_protocol::tcpcheck::{Client, DrainOwner, Drained, Request, RollState, WARNING_PREFIX};
 
+use super::bystanders::warn_of_moved_clients;
 use super::observation::{Failure, Settling, Verdict};
 use super::preconditions::{check_capacity, check_plan, check_vips, sort_plan};
 use super::update_command;
@@ -118,6 +119,8 @@ fn roll_all(
             "{weakness}, so a broken release may reach every server; check the application with 'tcpcheck watch --check' or HTTP_GET"
         ));
     }
+    warn_of_moved_clients(daemon, plan);
+
     // From here on, a signal ends the current step instead of the process.
     let signals = Wait::start(Duration::from_secs(u32::MAX.into()))?;
     let servers: Vec<Drained> = plan.iter().map(|(server, _)| *server).collect();
