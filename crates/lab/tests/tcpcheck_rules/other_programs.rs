@@ -90,3 +90,33 @@ fn edit_of_the_original_ipvsadm_after_a_piped_save_survives_a_reload() {
     site.director.ok("tcpcheck reload");
     assert_eq!(site.weights(), [(1, 1), (2, 1), (3, 1)]);
 }
+
+#[test]
+fn failure_in_one_service_undoes_no_outside_edit_in_another() {
+    const DNS: &str = "-u 10.0.0.100:53";
+    let dns = |servers: &[(u8, u32)]| web(servers).replace(WEB, DNS).replace(":80", ":53");
+    let mut site = Site::new(&(web(&[(1, 1), (2, 1)]) + &dns(&[(1, 1), (2, 1)])));
+    let daemon = site.watch("--resync 1h");
+
+    site.director.ok(&format!("ipvsadm -d {WEB} -r 10.0.0.1"));
+    site.director.ok(&format!("ipvsadm -d {DNS} -r 10.0.0.1"));
+    site.director.ok(&format!("ipvsadm -e {DNS} -r 10.0.0.2 -g -w 5"));
+    site.fail(1);
+    daemon.wait_for_line("10.0.0.1:80 is down", 10 * SECONDS);
+
+    assert_eq!(site.saved(), web(&[(2, 1)]) + &dns(&[(2, 5)]));
+}
+
+#[test]
+fn restart_undoes_no_outside_edit() {
+    let site = Site::new(&web(&[(1, 1), (2, 1), (3, 1)]));
+    let daemon = site.watch("--resync 1h");
+
+    site.director.ok(&format!("ipvsadm -d {WEB} -r 10.0.0.1"));
+    site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.2 -g -w 0"));
+    daemon.stop(5 * SECONDS);
+    let _daemon = site.watch("");
+
+    assert_eq!(site.saved(), web(&[(2, 0), (3, 1)]));
+    assert_eq!(site.weights(), [(2, 0), (3, 1)]);
+}

@@ -14,6 +14,7 @@ use crate::table::{HostState, WantedTable};
 impl Daemon {
     /// Shuts down. The table stays unless `--clear-on-exit` or `lvs_flush_on_stop` is set, in which case `omega` applies too.
     pub(super) fn shut_down(&mut self) {
+        self.store_outside_edits(clock::now());
         self.runtime.begin_shutdown("the daemon is shutting down and cannot reload");
         self.engine.terminate_commands();
         self.notify.begin_shutdown(clock::now());

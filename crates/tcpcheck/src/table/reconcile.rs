@@ -7,7 +7,7 @@ use std::sync::Arc;
 use lvs_core::ipvs::load::Ops;
 use lvs_core::ipvs::op_list::OpList;
 use lvs_core::ipvs::plan::{Op, Scope, changes, step};
-use lvs_core::ipvs::table::{Forward, Server, ServiceKey, Table, Tunnel};
+use lvs_core::ipvs::table::{Forward, Server, ServiceEntry, ServiceKey, Table, Tunnel};
 use lvs_core::ipvs::{Ipvs, IpvsError};
 
 use super::zero_before_delete::ZeroBeforeDelete;
@@ -188,6 +188,11 @@ impl<I: Ipvs> Reconciler<I> {
         };
         self.mirror = table;
         true
+    }
+
+    /// Replaces one service of the cached table.
+    pub(crate) fn replace_service(&mut self, key: ServiceKey, entry: ServiceEntry) {
+        self.mirror.services.insert(key, entry);
     }
 
     /// Updates the cached table with an operation that has already been applied.

@@ -191,6 +191,17 @@ impl KernelTable {
         }
     }
 
+    /// Like [`Self::reread`], but only for these services.
+    pub(crate) fn reread_services(&mut self, keys: BTreeSet<ServiceKey>) {
+        self.listed = None;
+        for key in keys {
+            // The next resync restores a service that is missing.
+            if let Some(entry) = read_service(&mut self.writer().client, &key) {
+                self.reconciler.replace_service(key, entry);
+            }
+        }
+    }
+
     /// Reads these services, and returns the edits that other programs have made in them. As in a resync, the changes
     /// of a competing program are no edits.
     pub(crate) fn outside_edits<'k>(&mut self, keys: impl Iterator<Item = &'k ServiceKey>) -> Vec<Op> {

@@ -188,9 +188,8 @@ impl Daemon {
 
         // Pending events refer to servers by their indexes in the old configuration, so flush them first.
         self.apply_changes(now);
-        if let (Some(rules), Some(table)) = (&self.rules, &mut self.table) {
+        if let Some(rules) = &self.rules {
             next.failed = rules.failed_servers(&next.config);
-            table.reread(now);
         }
 
         log_all(&notes);

@@ -10,6 +10,7 @@ use lvs_protocol::running_table::Access;
 use crate::daemon::Daemon;
 use crate::daemon::reload::{ReloadInput, prepare};
 use crate::log_lines::{LogLines, log_all};
+use crate::monitor::MonitoredService;
 use crate::rules::{HostServices, Rules, RulesReload};
 use crate::table::KernelTable;
 use crate::table::backup_only::host_allows_dual_role;
@@ -27,7 +28,17 @@ impl Daemon {
         let (Some(rules), Some(kernel)) = (&mut self.rules, &self.table) else { return };
         let services_of_others = || kernel.owner.services_of_others();
         if let Some(parsed) = rules.take_stored_edits(access, kernel.interval, services_of_others, now) {
+            self.reread_table(now);
             self.apply_edited_table(parsed, now);
+        }
+    }
+
+    /// Reads the kernel's table after ipvsctl has changed it. The pending changes come first, because they were decided
+    /// without those edits.
+    fn reread_table(&mut self, now: Time) {
+        self.apply_changes(now);
+        if let Some(kernel) = &mut self.table {
+            kernel.reread(now);
         }
     }
 
@@ -90,8 +101,30 @@ impl Daemon {
 
         let may_be_handover = host_allows_dual_role(self.monitor.config());
         rules.adopt_outside_edits(&edits, kernel.contents(), may_be_handover);
-        if let Some(parsed) = rules.finish_resync(access, now) {
-            self.apply_edited_table(parsed, now);
+        let Some(parsed) = rules.finish_resync(access, now) else { return };
+
+        // Reading any other service would hide the edits in it, and the next write would undo them.
+        self.apply_changes(now);
+        if let Some(kernel) = &mut self.table {
+            kernel.reread_services(edits.iter().filter_map(Op::service).copied().collect());
+        }
+        self.apply_edited_table(parsed, now);
+    }
+
+    /// Enters the edits of other programs into the running table at a stop, because the next daemon would undo them.
+    /// Unlike a resync, it leaves the kernel's table as it is.
+    pub(in crate::daemon) fn store_outside_edits(&mut self, now: Time) {
+        let (Some(rules), Some(kernel)) = (&mut self.rules, &mut self.table) else { return };
+        let Ok(access) = rules.try_lock(now) else { return };
+
+        let edits = kernel.outside_edits(self.monitor.services().iter().flat_map(MonitoredService::keys));
+        if !edits.is_empty() {
+            rules.adopt_outside_edits(
+                &edits,
+                kernel.contents(),
+                host_allows_dual_role(self.monitor.config()),
+            );
+            rules.finish_resync(&access, now);
         }
     }
 
@@ -117,6 +150,7 @@ impl Daemon {
         };
         let (parsed, notes) = rules.reload(&mut reload, &host, claim)?;
         log_all(&notes);
+        self.reread_table(now);
         self.apply_running_table(parsed, Some(input), now)?;
         Ok(notes)
     }
