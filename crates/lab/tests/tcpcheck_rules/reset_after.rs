@@ -276,3 +276,21 @@ fn read_only_sysctls_cost_a_warning_each_and_strand_no_sticky_client() {
         assert_eq!(log.matches(warning).count(), 1, "{log}");
     }
 }
+
+#[test]
+fn capabilities_are_enough_to_reset_connections() {
+    const CAPABILITIES: &str = "+net_admin,+net_raw";
+    let site = site_with_vip(false);
+    site.director.ok("install -d -o 65534 -g 65534 /run/lvs");
+    site.director.ok(&format!("install {} /run/tcpcheck", lab::bin("tcpcheck").display()));
+    let daemon = site.start(&format!(
+        "setpriv --reuid 65534 --regid 65534 --clear-groups --inh-caps {CAPABILITIES} --ambient-caps {CAPABILITIES} \
+         /run/{WATCH} --reset-after 5s"
+    ));
+    let (_other, pool) = connect_to_both(&site);
+
+    site.fail_page(2);
+    site.expect(&[(1, 1)]);
+
+    assert_eq!(errors(&pool), [ErrorKind::ConnectionReset], "{}", daemon.log());
+}

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
-use nix::unistd::{AccessFlags, access};
+use nix::fcntl::{AT_FDCWD, AtFlags};
+use nix::unistd::{AccessFlags, faccessat};
 
 use super::{persist, unpersist};
 use crate::cluster::vip::Vip;
@@ -83,7 +84,9 @@ pub(super) fn ensure_writable(changes: &[Change]) -> Result<()> {
     for change in changes {
         let path = Path::new(ROOT).join(change.path());
         let Some(directory) = path.ancestors().skip(1).find(|directory| directory.exists()) else { continue };
-        access(directory, AccessFlags::W_OK).map_err(std::io::Error::from).with_context(|| {
+        // Without this flag, the kernel ignores the capabilities of a user other than root.
+        let access = faccessat(AT_FDCWD, directory, AccessFlags::W_OK, AtFlags::AT_EACCESS);
+        access.map_err(std::io::Error::from).with_context(|| {
             format!(
                 "nothing was changed: cannot {change} (it needs write access to {}; or leave out --persist)",
                 directory.display()

@@ -11,7 +11,6 @@ use lvs_core::sys::file::{self, Open};
 use lvs_core::sys::lock::Lock;
 use lvs_core::sys::sysctl::Key;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
-use nix::unistd::{AccessFlags, access};
 
 use crate::sysctls::roll;
 
@@ -33,7 +32,8 @@ impl Lease {
 
     /// Returns true if the sysctl is off, and this process may not change it.
     pub(super) fn is_unavailable(&self) -> bool {
-        self.sysctl.is_off() && access(&self.sysctl.path(), AccessFlags::W_OK).is_err()
+        // access(2) would ignore the capabilities of a user other than root.
+        self.sysctl.is_off() && Open::write().open(self.sysctl.path()).is_err()
     }
 
     /// Turns the sysctl on, or restores it. Only the first of consecutive errors is logged.
