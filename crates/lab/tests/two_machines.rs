@@ -213,7 +213,7 @@ fn roll_leaves_expire_nodest_conn_off_for_the_own_server() {
 
     let output = a.ok("tcpcheck roll --settle 0 192.168.15.102 192.168.15.101 -- /etc/update");
 
-    assert!(output.contains("192.168.15.102 has 1") && output.contains("192.168.15.101 has 0"), "{output}");
+    assert!(output.contains("192.168.15.102 has 2") && output.contains("192.168.15.101 has 0"), "{output}");
 }
 
 /// Only `expire_nodest_conn` can move a UDP flow, and the peer's entry would send that flow back.

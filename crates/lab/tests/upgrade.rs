@@ -104,6 +104,11 @@ fn use_released_file(release: &str, host: &Host, name: &str, location: &str) {
     }
 }
 
+/// Gives `expire_nodest_conn` the value with which releases up to 0.8.0 have borrowed it.
+fn use_released_sysctl(host: &Host) {
+    host.ok("sysctl -w net.ipv4.vs.expire_nodest_conn=1");
+}
+
 /// Returns the name of the network namespace in a path such as /run/lvs/rules-net-7.json.
 fn netns_in(path: &str) -> Option<&str> {
     path[path.find("net-")?..].split(['.', '/']).next()
@@ -296,8 +301,10 @@ fn tcpcheck_continues_a_killed_roll(release: &str) {
     let watch = host.spawn(&pre_upgrade_command(TCPCHECK));
     watch.wait_for_line("watching", 5 * SECONDS);
     let roll = host.run(&pre_upgrade_command("tcpcheck roll 10.0.0.1 -- /etc/update"));
-    assert_eq!(sysctl(), "1\n", "{roll}");
+    assert_ne!(sysctl(), "0\n", "{roll}");
     watch.kill();
+    use_released_sysctl(host);
+    host.ok(&["sh", "-c", "rm -f /run/lvs/tcpcheck-*.reset"]);
     use_released_file(release, host, "tcpcheck-roll.json", "/run/lvs/tcpcheck-*.json");
     use_released_file(release, host, "roll-sysctls.json", "/run/lvs/tcpcheck-*.roll");
 
@@ -319,7 +326,8 @@ fn tcpcheck_keeps_an_evacuation_and_undoes_reset_after(release: &str) {
     host.ok("tcpcheck status");
     host.ok(&pre_upgrade_command("tcpcheck drain 10.0.0.1 --evacuate --wait 10s"));
     watch.kill();
-    assert_eq!(sysctl(), "1\n");
+    assert_ne!(sysctl(), "0\n");
+    use_released_sysctl(host);
     use_released_file(release, host, "tcpcheck-evacuation.json", "/run/lvs/tcpcheck-*.json");
     use_released_file(release, host, "reset-marker", "/run/lvs/tcpcheck-*.reset");
 

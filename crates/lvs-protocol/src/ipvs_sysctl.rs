@@ -16,6 +16,10 @@ use lvs_core::sys::sysctl::{self, Key, SysctlError};
 
 const PREFIX: &str = "net.ipv4.vs.";
 
+/// The value with which tcpcheck turns a sysctl on for a time. The kernel treats it like 1, so a 1 can be left to the
+/// administrator, whenever it is set.
+pub const BORROWED: i32 = 2;
+
 /// An IPVS sysctl that a command reads or changes. It displays as its [name](Self::name).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum IpvsSysctl {
@@ -142,12 +146,13 @@ impl IpvsSysctl {
         self != Self::ExpireNodestConn || !layout.may_loop()
     }
 
-    /// Returns the empty file that exists while `tcpcheck watch --reset-after` has turned this sysctl on.
+    /// Returns the file that exists while tcpcheck has borrowed this sysctl, for `--reset-after`, a roll or an evacuation.
     ///
-    /// The daemon creates the file before it turns the sysctl on, and removes it after it has turned the sysctl off.
+    /// It is created before the sysctl is turned on, and removed after it has been turned off. It stays empty until the
+    /// sysctl has the value [`BORROWED`]. Releases up to 0.8.0 write 1 instead, and always leave the file empty.
     ///
     /// # Errors
-    /// `Unsupported` for a sysctl that the daemon never changes, or the network namespace cannot be identified.
+    /// `Unsupported` for a sysctl that tcpcheck never borrows, or the network namespace cannot be identified.
     pub fn marker_file(self) -> io::Result<PathBuf> {
         match self {
             Self::ExpireNodestConn => watch_file(1, ".reset"),
@@ -156,29 +161,51 @@ impl IpvsSysctl {
         }
     }
 
-    /// Returns true if the administrator left the sysctl off, and `--reset-after` has turned it on.
+    /// Returns true if the administrator left the sysctl off, and tcpcheck has turned it on.
     pub fn is_temporary(self) -> bool {
-        self.marker_file().is_ok_and(|marker| marker.exists())
+        self.is_on() && self.admin_value() == Some(0)
     }
 
     /// Like [`Self::value`], but returns 0 instead of a [temporary](Self::is_temporary) value.
     pub fn admin_value(self) -> Option<i32> {
-        // The daemon may create or remove its marker between two of these steps.
-        let was_temporary = self.is_temporary();
+        // tcpcheck may create or remove its files between two of these steps.
+        let before = self.loan();
         let value = self.value()?;
-        Some(if was_temporary || self.is_temporary() { 0 } else { value })
+        Some(if before.covers(value) || self.loan().covers(value) { 0 } else { value })
     }
 
-    /// Like [`Self::admin_value`], but also returns 0 if a roll or an evacuation has turned the sysctl on.
-    pub fn lasting_value(self) -> Option<i32> {
-        let belonged_to_roll = self.belongs_to_roll();
-        let value = self.admin_value()?;
-        Some(if belonged_to_roll || self.belongs_to_roll() { 0 } else { value })
+    fn loan(self) -> Loan {
+        match self.marker_file().and_then(|marker| marker.metadata()) {
+            Ok(marker) if marker.len() > 0 => Loan::OfBorrowedValue,
+            Ok(_) => Loan::OfAnyValue,
+            // The rolls of earlier releases create no marker.
+            Err(_) if self.belongs_to_roll() => Loan::OfAnyValue,
+            Err(_) => Loan::None,
+        }
     }
 
-    fn belongs_to_roll(self) -> bool {
+    /// Returns true if a roll or an evacuation has turned the sysctl on, and has not restored it.
+    pub fn belongs_to_roll(self) -> bool {
         let Ok(json) = roll_file().and_then(|path| file::read_state(&path)) else { return false };
         serde_json::from_slice::<BTreeSet<Key>>(&json).is_ok_and(|keys| keys.contains(&self.key()))
+    }
+}
+
+/// Which values of a sysctl are temporary.
+#[derive(Clone, Copy)]
+enum Loan {
+    None,
+    OfBorrowedValue,
+    OfAnyValue,
+}
+
+impl Loan {
+    fn covers(self, value: i32) -> bool {
+        match self {
+            Self::None => false,
+            Self::OfBorrowedValue => value == BORROWED,
+            Self::OfAnyValue => true,
+        }
     }
 }
 

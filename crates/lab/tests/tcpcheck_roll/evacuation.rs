@@ -105,7 +105,7 @@ fn interrupted_evacuation_restores_the_sysctls_and_can_be_repeated() {
 
     for signal in [Signal::SIGTERM, Signal::SIGKILL] {
         let evacuation = start_waiting(&site);
-        assert_eq!(sysctls(&site.director), "1\n1\n");
+        assert_eq!(sysctls(&site.director), "2\n2\n");
         evacuation.signal(signal);
         wait(10 * SECONDS, "the sysctls are restored", || sysctls(&site.director) == "0\n0\n");
         assert!(get(&open[0], "/").unwrap());

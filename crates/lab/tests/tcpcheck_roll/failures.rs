@@ -144,7 +144,7 @@ fn the_next_roll_restores_the_sysctls_of_a_killed_one() {
     let (director, _daemons) = master();
     director.host.ok("sysctl -w net.ipv4.vs.expire_nodest_conn=1");
     roll_until(&director, "updating").kill();
-    assert_eq!(sysctls(&director.host), "1\n1\n");
+    assert_eq!(sysctls(&director.host), "1\n2\n");
     director.host.ok(&format!("{ROLL} true"));
     assert_eq!(sysctls(&director.host), "1\n0\n");
     director.expect(&[1, 2]);
@@ -159,7 +159,7 @@ fn a_refused_evacuation_or_roll_keeps_the_sysctls_of_a_killed_roll() {
     assert_refused(&director, "tcpcheck roll 10.0.0.2 -- true", 1, "nothing is updated");
     // A resume would restore the sysctls of a killed evacuation.
     director.host.ok("tcpcheck resume 10.0.0.2");
-    assert_eq!(sysctls(&director.host), "1\n1\n");
+    assert_eq!(sysctls(&director.host), "2\n2\n");
 }
 
 #[test]

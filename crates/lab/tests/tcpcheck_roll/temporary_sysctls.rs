@@ -25,7 +25,7 @@ fn fail_server_with_clients(site: &Site) -> [TcpStream; 2] {
     site.director.ok("tcpcheck resume 10.0.0.2");
 
     site.servers[0].0.write("/run/broken", "");
-    wait(20 * SECONDS, "both sysctls", || sysctls(&site.director) == "1\n1\n");
+    wait(20 * SECONDS, "both sysctls", || sysctls(&site.director) == "2\n2\n");
     open
 }
 
@@ -69,11 +69,37 @@ fn values_of_a_roll_are_not_saved() {
     let roll = site.director.spawn(ROLL);
     roll.wait_for_line("updating", 20 * SECONDS);
 
-    assert_eq!(sysctls(&site.director), "1\n1\n");
+    assert_eq!(sysctls(&site.director), "2\n2\n");
     assert_persisted_as_off(&site.director);
 
     finish_update(&site.director, 0);
     expect_exit(&roll, 0, &[]);
+}
+
+#[test]
+fn value_that_the_admin_sets_during_a_fault_or_a_roll_stays() {
+    for is_roll in [false, true] {
+        let site = Site::new(STICKY);
+        let (host, _daemon) = (&site.director, restart_with_reset_after(&site));
+        let _open = (!is_roll).then(|| fail_server_with_clients(&site));
+        let roll = is_roll.then(|| host.spawn(ROLL));
+        wait(20 * SECONDS, "both sysctls", || sysctls(host) == "2\n2\n");
+
+        host.ok("sysctl -w net.ipv4.vs.expire_quiescent_template=1");
+        host.ok("ipvsctl settings --persist");
+        let saved = host.read("/etc/sysctl.d/90-lvs-director.conf");
+        assert!(saved.contains("nodest_conn = 0") && saved.contains("quiescent_template = 1"), "{saved}");
+
+        if let Some(roll) = roll {
+            roll.wait_for_line("updating", 20 * SECONDS);
+            finish_update(host, 0);
+            expect_exit(&roll, 0, &[]);
+        } else {
+            site.servers[0].0.ok("rm /run/broken");
+        }
+        wait(30 * SECONDS, "the end of both loans", || !host.ok("ls /run/lvs").contains(".unbind\n"));
+        wait(30 * SECONDS, "the admin's values", || sysctls(host) == "0\n1\n");
+    }
 }
 
 #[test]
@@ -88,7 +114,7 @@ fn roll_keeps_the_values_that_it_has_found() {
     wait(20 * SECONDS, "the recovery", || host.tcpcheck_status().services[0].servers[0].up);
     // The daemon reconsiders the sysctls every 5 s.
     pause(10 * SECONDS);
-    assert_eq!(sysctls(host), "1\n1\n");
+    assert_eq!(sysctls(host), "2\n2\n");
 
     finish_update(host, 0);
     expect_exit(&roll, 0, &[]);

@@ -27,12 +27,12 @@ virtual_server 10.0.0.100 80 {
 ";
 
 fn is_sysctl_on(host: &Host) -> bool {
-    host.ok(&["cat", SYSCTL]).trim() == "1"
+    host.ok(&["cat", SYSCTL]).trim() != "0"
 }
 
 /// Returns the values of `expire_nodest_conn` and `expire_quiescent_template`.
 fn sysctls(host: &Host) -> [bool; 2] {
-    [SYSCTL, TEMPLATE_SYSCTL].map(|path| host.read(path).trim() == "1")
+    [SYSCTL, TEMPLATE_SYSCTL].map(|path| host.read(path).trim() != "0")
 }
 
 #[track_caller]
@@ -224,7 +224,7 @@ fn roll_and_option_never_switch_the_sysctl_off_for_each_other() {
     write_options(host, CHECKS, ROUTER);
     let _daemons = start(&site);
     let _connections = connect_to_both(&site);
-    host.script("/etc/update", &format!("vrrpd reload --all && sleep 10 && grep -x 1 {SYSCTL}"));
+    host.script("/etc/update", &format!("vrrpd reload --all && sleep 10 && grep -x 2 {SYSCTL}"));
     let roll = "tcpcheck roll --grace 1s --settle 1s 10.0.0.1 -- /etc/update";
 
     // A connection of another service makes the daemon need the sysctl beyond the roll.

@@ -1,20 +1,17 @@
 //! Keeps a sysctl on for `--reset-after`, and restores it once no daemon needs it.
 //!
-//! The sysctl belongs to the whole network namespace. Each daemon that needs it holds a shared lock, and a marker
-//! file records that it was off before. A stop leaves it as it is, like the table, and the next daemon restores it.
+//! The sysctl belongs to the whole network namespace. Each daemon that needs it holds a shared lock on the
+//! [`loan`]. A stop leaves it as it is, like the table, and the next daemon restores it.
 
 use std::io;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
-use lvs_core::sys::file::{self, Open};
+use lvs_core::sys::file::Open;
 use lvs_core::sys::lock::Lock;
-use lvs_core::sys::sysctl::Key;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
-use crate::sysctls::roll;
-
-const LEASED: [IpvsSysctl; 2] = [IpvsSysctl::ExpireNodestConn, IpvsSysctl::ExpireQuiescentTemplate];
+use crate::sysctls::{loan, roll};
 
 /// One daemon's use of a sysctl.
 pub(super) struct Lease {
@@ -60,24 +57,14 @@ impl Lease {
             return Ok(());
         }
 
-        let is_off = sysctl.read()? == Some(0);
-        let was_off = self.was_off;
-        self.was_off |= is_off;
-        // The record comes first in case this process is killed, but the clients need the sysctl even without it.
-        let recorded = self.record();
+        // The lock comes first, so that no other process ends the loan.
+        let locked = self.record();
+        let is_borrowed = sysctl.admin_value() == Some(0);
+        let recorded =
+            loan::begin(sysctl).with_context(|| format!("--reset-after cannot turn {sysctl} on"))?;
+        self.was_off |= is_borrowed;
 
-        if is_off {
-            if let Err(e) = sysctl.write(1) {
-                // The administrator may set the value, so it is not for a daemon to restore.
-                self.was_off = was_off;
-                if !was_off {
-                    let _ = file::remove(&sysctl.marker_file()?);
-                }
-                return Err(e).with_context(|| format!("--reset-after cannot turn {sysctl} on"));
-            }
-            log::debug!("{sysctl} is now 1, for --reset-after");
-        }
-        recorded.with_context(|| format!("cannot record the use of {sysctl} in /run/lvs"))
+        locked.and(recorded).with_context(|| format!("cannot record the use of {sysctl} in /run/lvs"))
     }
 
     fn record(&mut self) -> io::Result<()> {
@@ -87,10 +74,8 @@ impl Lease {
             None => self.lock = Lock::try_share(&path)?,
         }
 
-        if self.sysctl.is_temporary() {
-            self.was_off = true;
-        } else if self.was_off {
-            create_marker(self.sysctl)?;
+        if self.was_off && !loan::exists(self.sysctl) {
+            loan::restore_marker(self.sysctl)?;
         }
         Ok(())
     }
@@ -99,42 +84,17 @@ impl Lease {
         let sysctl = self.sysctl;
         (self.lock, self.was_off) = (None, false);
         // A roll relies on the value that it has found. A later call restores the sysctl.
-        if !sysctl.is_temporary() || is_in_use(sysctl)? || roll::is_running() {
+        if !loan::exists(sysctl) || is_in_use(sysctl)? || roll::needs(sysctl) {
             return Ok(());
         }
-
-        let marker = sysctl.marker_file()?;
-        if let Err(e) = sysctl.write(0) {
-            anyhow::bail!(
-                "cannot undo --reset-after: {e}; run: sysctl -w {sysctl}=0 && rm {}",
-                marker.display()
-            );
-        }
-        log::debug!("{sysctl} is 0 again, as before --reset-after");
-        file::remove(&marker).with_context(|| marker.display().to_string())
+        loan::end(sysctl)
     }
-}
-
-/// Returns true if a daemon needs a sysctl that the caller has turned on. That daemon then restores it later.
-pub(super) fn hand_over(enabled: &Key) -> io::Result<bool> {
-    for sysctl in LEASED {
-        if *enabled == sysctl.key() && is_in_use(sysctl)? {
-            create_marker(sysctl)?;
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }
 
 /// Returns true if a running daemon keeps the sysctl on for as long as it is needed.
 pub(crate) fn is_in_use(sysctl: IpvsSysctl) -> io::Result<bool> {
     let path = lock_file(sysctl)?;
     Ok(path.exists() && Lock::try_take(&path)?.is_none())
-}
-
-/// The marker is empty, so that it fits on a full file system.
-fn create_marker(sysctl: IpvsSysctl) -> io::Result<()> {
-    Open::write().create(0o600).open(&sysctl.marker_file()?).map(drop)
 }
 
 fn lock_file(sysctl: IpvsSysctl) -> io::Result<PathBuf> {

@@ -1,10 +1,11 @@
 //! The IPVS sysctls that tcpcheck turns on and restores.
 //!
 //! [`roll`] holds them for one roll or evacuation. [`reset_after`] holds a [`lease`] for as long as [`demand`] and
-//! [`orphans`] find it necessary. Neither turns off what the other still needs.
+//! [`orphans`] find it necessary. Both take the same [`loan`], and neither ends it while the other needs it.
 
 pub(crate) mod demand;
 pub(crate) mod lease;
+mod loan;
 mod orphans;
 pub(crate) mod pause;
 pub(crate) mod reset_after;

@@ -7,17 +7,16 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use lvs_core::sys::file::{self, Open};
-use lvs_protocol::ipvs_sysctl::IpvsSysctl;
+use lvs_protocol::ipvs_sysctl::{BORROWED, IpvsSysctl};
 
+use super::loan;
 use crate::config::run_file;
 
 const SYSCTL: IpvsSysctl = IpvsSysctl::ExpireNodestConn;
 
 /// Runs `write` with the sysctl off.
 pub(super) fn without_expiry<T>(write: impl FnOnce() -> T) -> T {
-    if !SYSCTL.is_on() {
-        return write();
-    }
+    let Some(value) = SYSCTL.value().filter(|value| *value != 0) else { return write() };
 
     if let Err(e) = turn_off() {
         log::warn!(
@@ -25,20 +24,24 @@ pub(super) fn without_expiry<T>(write: impl FnOnce() -> T) -> T {
         );
     }
     let result = write();
-    end_pause();
+    restore(value);
     result
 }
 
-/// Turns the sysctl on again, if this daemon or a killed one has turned it off.
+/// Turns the sysctl on again, if a killed daemon has turned it off.
 pub(crate) fn end_pause() {
+    restore(if loan::exists(SYSCTL) { BORROWED } else { 1 });
+}
+
+fn restore(value: i32) {
     let Ok(marker) = marker_file() else { return };
     if !marker.exists() {
         return;
     }
 
     if SYSCTL.is_off() {
-        if let Err(e) = SYSCTL.write(1) {
-            log::error!("cannot turn {SYSCTL} on again: {e}; run: sysctl -w {SYSCTL}=1");
+        if let Err(e) = SYSCTL.write(value) {
+            log::error!("cannot turn {SYSCTL} on again: {e}; run: sysctl -w {SYSCTL}={value}");
         }
     }
     _ = file::remove(&marker);

@@ -208,7 +208,7 @@ impl ResetSysctls {
             };
         }
 
-        let is_leased = ExpireQuiescentTemplate.is_temporary() && !roll::is_running();
+        let is_leased = ExpireQuiescentTemplate.is_temporary() && !roll::needs(ExpireQuiescentTemplate);
         if is_leased { TemplateSysctl::Switchable } else { TemplateSysctl::KeptOn }
     }
 

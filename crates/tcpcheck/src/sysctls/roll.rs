@@ -7,11 +7,11 @@ use std::path::PathBuf;
 use anyhow::{Context, Result};
 use lvs_core::sys::file;
 use lvs_core::sys::lock::Lock;
-use lvs_core::sys::sysctl::{self, Key};
+use lvs_core::sys::sysctl::Key;
 use lvs_protocol::ipvs_sysctl::{IpvsSysctl, roll_file};
 
 use crate::config::run_file;
-use crate::sysctls::lease;
+use crate::sysctls::{lease, loan};
 
 const LOCK_FILE_ENDING: &str = ".roll.lock";
 /// This file exists while the sysctls belong to an evacuation.
@@ -20,6 +20,11 @@ const EVACUATION_FILE_ENDING: &str = ".evacuation";
 /// Returns true if a roll or an evacuation is running on this host.
 pub(crate) fn is_running() -> bool {
     run_file(1, LOCK_FILE_ENDING).is_ok_and(|lock_file| matches!(Lock::try_share(&lock_file), Ok(None)))
+}
+
+/// Returns true if a running roll may rely on the sysctl, or a killed one has left it on.
+pub(super) fn needs(sysctl: IpvsSysctl) -> bool {
+    is_running() || sysctl.belongs_to_roll()
 }
 
 /// Returns true if an evacuation has begun, and its sysctls have not been restored.
@@ -79,7 +84,7 @@ impl Sysctls {
         if sysctl.read()? == Some(0) {
             self.enabled.insert(sysctl.key());
             self.save()?;
-            sysctl.write(1)?;
+            loan::begin(sysctl)?.with_context(|| format!("cannot record the use of {sysctl}"))?;
         }
         Ok(())
     }
@@ -87,7 +92,7 @@ impl Sysctls {
     /// Restores one sysctl before the others, if a roll has turned it on.
     pub(crate) fn disable(&mut self, sysctl: IpvsSysctl) -> Result<()> {
         if self.enabled.contains(&sysctl.key()) {
-            turn_off(&sysctl.key())?;
+            turn_off(sysctl)?;
             self.enabled.remove(&sysctl.key());
             self.save()?;
         }
@@ -101,8 +106,10 @@ impl Sysctls {
 
     /// Turns the sysctls off again, unless `--reset-after` now needs one. Returns true if there were any.
     pub(crate) fn restore(&self) -> Result<bool> {
-        for key in &self.enabled {
-            turn_off(key)?;
+        for sysctl in loan::SYSCTLS {
+            if self.is_temporary(sysctl) {
+                turn_off(sysctl)?;
+            }
         }
         // After a roll, this file does not exist.
         _ = file::remove(&run_file(1, EVACUATION_FILE_ENDING)?);
@@ -110,9 +117,11 @@ impl Sysctls {
     }
 }
 
-fn turn_off(key: &Key) -> Result<()> {
-    if sysctl::read(key)? == Some(1) && !lease::hand_over(key)? {
-        sysctl::write(key, 0)?;
+fn turn_off(sysctl: IpvsSysctl) -> Result<()> {
+    if !lease::is_in_use(sysctl)? {
+        return loan::end(sysctl);
     }
-    Ok(())
+
+    // The daemon ends the loan later. It needs the marker, which the roll of an earlier release has not created.
+    Ok(loan::begin(sysctl)??)
 }

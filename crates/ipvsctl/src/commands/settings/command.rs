@@ -108,8 +108,7 @@ fn check_failure_sysctls(table: &Table) -> Vec<Entry> {
 
     let mut entries: Vec<Entry> = settings.into_iter().map(Entry::from).collect();
     for entry in &mut entries {
-        if let Some(value) =
-            IpvsSysctl::from_short_name(entry.setting.name).and_then(IpvsSysctl::lasting_value)
+        if let Some(value) = IpvsSysctl::from_short_name(entry.setting.name).and_then(IpvsSysctl::admin_value)
         {
             entry.set_lasting_value(value);
         }

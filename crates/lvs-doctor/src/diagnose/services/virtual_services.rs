@@ -286,7 +286,7 @@ impl<'a> VirtualService<'a> {
         let (evidence, code) = (self.evidence, Code::ExpireNodestConn);
         let mut checked = evidence.daemons.checked_servers().filter_map(|server| server.address.parse().ok());
         let is_abandoned = self.is_recent(entry) && !checked.any(|at: Endpoint| at.addr == entry.server.addr);
-        let will_expire = evidence.ipvs.has_reset_after || evidence.ipvs.setting(&code) == Some(1);
+        let will_expire = evidence.ipvs.has_reset_after || evidence.ipvs.setting(&code).unwrap_or(0) != 0;
         if !is_down && !is_abandoned || entry.client.port == 0 || will_expire {
             return None;
         }

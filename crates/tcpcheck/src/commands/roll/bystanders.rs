@@ -15,7 +15,7 @@ use crate::commands::drain_wait::{TableEntries, read_entries};
 /// Warns of each working server that has weight 0 and sticky clients, unless the roll leaves the sysctl as it is.
 pub(super) fn warn_of_moved_clients(daemon: &Client, plan: &[(Drained, RollState)]) {
     let has_persistence = plan.iter().any(|(_, state)| state.has_persistence);
-    if !has_persistence || IpvsSysctl::ExpireQuiescentTemplate.lasting_value() != Some(0) {
+    if !has_persistence || IpvsSysctl::ExpireQuiescentTemplate.admin_value() != Some(0) {
         return;
     }
 
