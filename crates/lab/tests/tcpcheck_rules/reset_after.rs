@@ -172,6 +172,30 @@ fn deleted_server_loses_its_connections_only_if_it_does_not_return() {
 }
 
 #[test]
+fn deleted_server_loses_its_connections_despite_a_restart() {
+    let command = format!("{WATCH} --reset-after 30s");
+    // The daemon is killed before the deletion, while the server may return, and while its connections expire.
+    for delay in [None, Some(SECONDS), Some(20 * SECONDS)] {
+        let site = site_with_vip(false);
+        let daemon = site.start(&command);
+        let (_other, pool) = connect_to_both(&site);
+
+        if delay.is_none() {
+            daemon.kill();
+        }
+        site.director.ok("ipvsctl -d -t 10.0.0.100:80 -r 10.0.0.2");
+        if let Some(delay) = delay {
+            pause(delay);
+            daemon.kill();
+        }
+        let _daemon = site.start(&command);
+
+        pause(10 * SECONDS);
+        assert_eq!(errors(&pool), [ErrorKind::ConnectionReset], "{delay:?}");
+    }
+}
+
+#[test]
 fn restart_gives_no_clients_to_a_failed_server() {
     let rules = web(&[(1, 1), (2, 1)]);
     for (text, source) in [(rules.as_str(), "--interval 1 --rules"), (KEEPALIVED_CONF, "--ipvs --config")] {

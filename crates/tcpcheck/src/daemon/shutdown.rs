@@ -35,7 +35,7 @@ impl Daemon {
                 _ => table.apply(Table::default(), &services, clock::now()),
             }
             table.set_timeouts(None);
-            table.writer().sysctls.release();
+            table.writer().sysctls.clear();
             self.notify.run_omega(config, self.monitor.services(), clock::now());
             // Save an empty list of owned services, so that the next start removes none.
             let path = table.state_file.clone();

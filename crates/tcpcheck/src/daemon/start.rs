@@ -211,7 +211,7 @@ fn open_table(args: &WatchArgs, config: &Config) -> anyhow::Result<(KernelTable,
     // The previous daemon may have been killed while it sorted servers.
     pause::end_pause();
 
-    let mut writer = Writer::new(client);
+    let mut writer = Writer::new(client, run_file(owner.place, ".servers")?);
     if args.announce.is_some() {
         let ops = sort_mh_servers(&mut writer.client, &found);
         // If a server cannot be added again, the first resync restores it.

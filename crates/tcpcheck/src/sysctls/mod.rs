@@ -10,5 +10,6 @@ mod orphans;
 pub(crate) mod pause;
 pub(crate) mod reset_after;
 pub(crate) mod roll;
+mod servers_file;
 
 pub(crate) use orphans::FLUSH_TIME;

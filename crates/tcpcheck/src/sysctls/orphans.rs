@@ -68,6 +68,16 @@ pub(super) struct Orphans {
 }
 
 impl Orphans {
+    /// Continues with the [servers](Self::servers) of the previous daemon. Those that are missing count as just deleted.
+    pub(super) fn resume(servers: impl IntoIterator<Item = Entry>) -> Self {
+        Self { in_use: servers.into_iter().collect(), ..Self::default() }
+    }
+
+    /// Iterates over the servers that may have connections, whether they are in the table or not.
+    pub(super) fn servers(&self) -> impl Iterator<Item = &Entry> + Clone {
+        self.in_use.iter().chain(self.waiting.keys()).chain(self.expiring.keys())
+    }
+
     /// Returns true if `expire_nodest_conn` must be on.
     pub(super) fn must_end(&self) -> bool {
         self.held_until.is_some() || !self.expiring.is_empty()

@@ -1,6 +1,7 @@
 //! `--reset-after`: reads what [`demand`] needs from the kernel, and sets the two sysctls.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use lvs_core::internal::KernelVersion;
@@ -15,6 +16,7 @@ use lvs_protocol::sysctl_command::set_permanently;
 use super::demand::{self, Demand, Entry, IdleServer, TemplateSysctl, UnhealthyServers};
 use super::lease::Lease;
 use super::orphans::{Deletions, FLUSH_TIME, Orphans};
+use super::servers_file::ServersFile;
 use super::{pause, roll};
 
 /// For this long after a server has got weight 0, a handover may bring its first entries, just before their clients.
@@ -36,6 +38,7 @@ pub(crate) struct ResetSysctls {
     nodest: Lease,
     template: Lease,
     orphans: Orphans,
+    servers_file: ServersFile,
     /// True if the kernel drops the connections of a removed server at once.
     flushes: bool,
     /// The servers that had weight 0 at the last update.
@@ -49,12 +52,13 @@ pub(crate) struct ResetSysctls {
 
 impl ResetSysctls {
     /// Creates the state of a daemon without `--reset-after`.
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(servers_file: PathBuf) -> Self {
         Self {
             is_enabled: false,
             nodest: Lease::new(ExpireNodestConn),
             template: Lease::new(ExpireQuiescentTemplate),
             orphans: Orphans::default(),
+            servers_file: ServersFile::new(servers_file),
             flushes: KernelVersion::running().is_some_and(KernelVersion::flushes_removed_servers),
             idle: BTreeSet::new(),
             arrivals_end: Time::ZERO,
@@ -73,12 +77,12 @@ impl ResetSysctls {
         now: Time,
     ) {
         self.due = Some(now);
-        if is_enabled != self.is_enabled {
-            self.is_enabled = is_enabled;
+        let was_enabled = std::mem::replace(&mut self.is_enabled, is_enabled);
+        if !is_enabled {
             self.orphans = Orphans::default();
-            if is_enabled {
-                self.begin(client, now);
-            }
+            self.servers_file.remove();
+        } else if !was_enabled {
+            self.begin(client, now);
         }
 
         if is_enabled && has_sticky_services && !self.has_checked_template {
@@ -100,6 +104,7 @@ impl ResetSysctls {
             );
         }
 
+        self.orphans = Orphans::resume(self.servers_file.load());
         // The previous daemon may have removed a server just now.
         if ExpireNodestConn.is_temporary() {
             self.orphans.hold(now + if self.flushes { FLUSH_TIME } else { lifetime(client) });
@@ -157,6 +162,7 @@ impl ResetSysctls {
         let idle = read_idle_servers(client, table);
         let busy = idle.iter().filter(|server| server.has_connections).map(|server| server.entry);
         self.orphans.observe(table, busy, lifetime(client), now);
+        self.servers_file.save(self.orphans.servers());
 
         let decide = |template| demand::decide(&idle, unhealthy, self.orphans.must_end(), template);
         let mut demand = decide(self.template_sysctl());
@@ -212,8 +218,14 @@ impl ResetSysctls {
         if is_leased { TemplateSysctl::Switchable } else { TemplateSysctl::KeptOn }
     }
 
+    /// Leaves nothing for the next daemon, because this one has removed its services.
+    pub(crate) fn clear(&mut self) {
+        self.servers_file.remove();
+        self.release();
+    }
+
     /// Restores both sysctls, unless another daemon or a roll needs them.
-    pub(crate) fn release(&mut self) {
+    fn release(&mut self) {
         self.due = None;
         self.nodest.reconcile(false);
         self.template.reconcile(false);

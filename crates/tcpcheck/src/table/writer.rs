@@ -1,5 +1,7 @@
 //! The daemon's connection to IPVS. Every write passes through it, so none can miss the sysctl that it needs.
 
+use std::path::PathBuf;
+
 use lvs_core::ipvs::load::{Loaded, Ops, Stop};
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::Table;
@@ -15,8 +17,8 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
-    pub(crate) fn new(client: Client) -> Self {
-        Self { client, sysctls: ResetSysctls::new() }
+    pub(crate) fn new(client: Client, servers_file: PathBuf) -> Self {
+        Self { client, sysctls: ResetSysctls::new(servers_file) }
     }
 }
 

@@ -70,6 +70,21 @@ fn server_with_weight_0_counts_only_with_connections() {
 }
 
 #[test]
+fn next_daemon_ends_the_connections_that_the_previous_one_has_not() {
+    for (stops_at, expected) in [(0, Some((6, 105))), (2, Some((6, 105))), (50, Some((6, 105))), (150, None)]
+    {
+        let mut previous = Orphans::default();
+        for second in 0..=stops_at {
+            let weights = (second == 0).then_some((1, 1));
+            previous.observe(&table(weights), std::iter::empty(), LIFETIME, at(second));
+        }
+
+        let mut next = Orphans::resume(previous.servers().copied());
+        assert_eq!(time_on(&mut next, |_| table([])), expected, "stopped at {stops_at} s");
+    }
+}
+
+#[test]
 fn own_removal_does_not_wait() {
     let (key, endpoint) = entry(1);
     for op in [Op::DelServer(key, endpoint), Op::DelService(key)] {
