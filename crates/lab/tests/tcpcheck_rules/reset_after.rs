@@ -149,6 +149,29 @@ fn failure_does_not_move_the_sticky_clients_of_a_drained_server() {
 }
 
 #[test]
+fn sysctl_is_not_borrowed_if_another_program_may_rely_on_it() {
+    let foreign = "-A -t 10.0.0.100:81 -p 600\n-a -t 10.0.0.100:81 -r 10.0.0.1 -g\n";
+    for is_foreign in [false, true] {
+        let site = site_with_vip(true);
+        site.director.input("ipvsadm -R", foreign);
+        let daemon = site.start(&format!("{WATCH} --reset-after 10m --resync 1h"));
+        let _connections = connect_to_both(&site);
+        site.fail_page(2);
+        expect_sysctls(&site.director, [true, true]);
+
+        if is_foreign {
+            let attempt = || TcpStream::connect_timeout(&([10, 0, 0, 100], 81).into(), SECONDS);
+            drop(site.client.on_net(attempt));
+        } else {
+            site.director.ok("ipvsadm -e -t 10.0.0.100:80 -r 10.0.0.1 -g -w 0");
+        }
+
+        daemon.wait_for_line("resetting the connections of 10.0.0.2:80", 5 * SECONDS);
+        assert!(!sysctls(&site.director)[1]);
+    }
+}
+
+#[test]
 fn deleted_server_loses_its_connections_only_if_it_does_not_return() {
     for program in ["ipvsctl", "ipvsadm"] {
         let site = site_with_vip(true);

@@ -28,6 +28,7 @@ use crate::monitor::check::provisional_checks::SameCheck;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::server::slow_start;
 use crate::monitor::service::deferred_mh_services::DeferredServices;
+use crate::monitor::service::divert_suspects::StickyPolicy;
 use crate::monitor::service::reset_timers::ResetTimers;
 use crate::monitor::service::services::Services;
 use crate::monitor::{MonitoredServer, MonitoredService};
@@ -71,8 +72,7 @@ pub(crate) struct Monitor {
     /// When the latest attempt of any check has finished.
     pub(super) last_outcome_at: Time,
     pub(super) drains: DrainList,
-    /// True if the sysctl `expire_quiescent_template` is known to be 0. It is read only while there are suspects.
-    pub(super) keeps_bound_clients: bool,
+    pub(super) sticky_policy: StickyPolicy,
     /// True if the manual edits, kept servers or blocked probes of a virtual server have changed since the state file was written.
     pub(super) is_unsaved: bool,
     /// Services to remove with the next table update.

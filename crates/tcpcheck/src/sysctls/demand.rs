@@ -20,8 +20,18 @@ pub(crate) struct UnhealthyServers {
     pub suspected: BTreeSet<Entry>,
     /// Those that stay in the table although their time is over, provided that no client depends on them.
     pub parked: BTreeSet<Entry>,
+    /// The services of this daemon. It is filled only while a server has [failed](Self::failed).
+    pub own_services: BTreeSet<ServiceKey>,
     /// True if a roll on any director may be updating a sticky server. The command sets the sysctl only on its own host.
     pub has_shared_roll: bool,
+}
+
+/// What the kernel's counters show.
+#[derive(Debug, Default)]
+pub(super) struct Counters {
+    pub idle: Vec<IdleServer>,
+    /// True if another program's service has sticky clients. That program can set a weight of 0 at any time.
+    pub has_foreign_templates: bool,
 }
 
 /// The kernel's counters of a server with weight 0.
@@ -46,26 +56,28 @@ pub(super) enum TemplateSysctl {
 
 /// What the daemon must do about the sysctls.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Demand {
+pub(crate) struct Demand {
     pub expire_nodest_conn: bool,
     pub expire_quiescent_template: bool,
+    /// True if no suspect of a persistent service may have weight 0, because the borrowed sysctl would move its clients.
+    pub spares_sticky_suspects: bool,
     /// The failed servers that must be removed now, because nothing else can move their clients.
     pub stranding: BTreeSet<Entry>,
 }
 
 /// Decides the demand. `has_orphans` is true if the connections of a removed server must end.
 pub(super) fn decide(
-    idle: &[IdleServer],
+    counters: &Counters,
     unhealthy: &UnhealthyServers,
     has_orphans: bool,
     template: TemplateSysctl,
 ) -> Demand {
     // Without the sysctl, a client that reuses the port of a closed connection returns to a server with weight 0.
-    let expire_nodest_conn = has_orphans || idle.iter().any(|server| server.has_connections);
+    let expire_nodest_conn = has_orphans || counters.idle.iter().any(|server| server.has_connections);
 
-    let (mut must_move, mut must_stay) = (BTreeSet::new(), false);
-    let mut stranding = BTreeSet::new();
-    for server in idle {
+    let (mut must_move, mut stranding) = (BTreeSet::new(), BTreeSet::new());
+    let (mut must_stay, mut has_diverted_suspect) = (counters.has_foreign_templates, false);
+    for server in &counters.idle {
         if unhealthy.parked.contains(&server.entry) {
             if server.has_open_connections || server.has_templates {
                 stranding.insert(server.entry);
@@ -74,7 +86,9 @@ pub(super) fn decide(
             continue;
         } else if unhealthy.failed.contains(&server.entry) {
             must_move.insert(server.entry);
-        } else if !unhealthy.suspected.contains(&server.entry) {
+        } else if unhealthy.suspected.contains(&server.entry) {
+            has_diverted_suspect = true;
+        } else {
             must_stay = true;
         }
     }
@@ -84,11 +98,15 @@ pub(super) fn decide(
         TemplateSysctl::KeptOn => true,
         TemplateSysctl::ReadOnly => false,
     };
-    let expire_quiescent_template = may_be_on && (unhealthy.has_shared_roll || !must_move.is_empty());
+    let is_needed = may_be_on && (unhealthy.has_shared_roll || !must_move.is_empty());
     if !may_be_on {
         stranding.extend(must_move);
     }
-    Demand { expire_nodest_conn, expire_quiescent_template, stranding }
+
+    // The suspects get their weights back first.
+    let spares_sticky_suspects = is_needed && template == TemplateSysctl::Switchable;
+    let expire_quiescent_template = is_needed && !(spares_sticky_suspects && has_diverted_suspect);
+    Demand { expire_nodest_conn, expire_quiescent_template, spares_sticky_suspects, stranding }
 }
 
 #[cfg(test)]
@@ -122,6 +140,20 @@ mod tests {
         IdleServer { has_templates: true, ..unused(server) }
     }
 
+    fn counters(idle: &[IdleServer]) -> Counters {
+        Counters { idle: idle.to_vec(), ..Counters::default() }
+    }
+
+    #[test]
+    fn sysctl_is_not_borrowed_beside_the_sticky_clients_of_another_program() {
+        let unhealthy = UnhealthyServers { failed: [entry(FAILED)].into(), ..UnhealthyServers::default() };
+        let counters = Counters { has_foreign_templates: true, ..counters(&[sticky(FAILED)]) };
+
+        let expected = Demand { stranding: [entry(FAILED)].into(), ..Demand::default() };
+        assert_eq!(decide(&counters, &unhealthy, false, Switchable), expected);
+        assert!(decide(&counters, &unhealthy, false, KeptOn).stranding.is_empty());
+    }
+
     #[test]
     fn shared_roll_holds_the_template_sysctl_even_before_a_template_arrives() {
         let unhealthy = UnhealthyServers { has_shared_roll: true, ..UnhealthyServers::default() };
@@ -130,7 +162,10 @@ mod tests {
             (sticky(DRAINED), Switchable, true),
             (sticky(DRAINED), ReadOnly, false),
         ] {
-            assert_eq!(decide(&[idle], &unhealthy, false, template).expire_quiescent_template, expected);
+            assert_eq!(
+                decide(&counters(&[idle]), &unhealthy, false, template).expire_quiescent_template,
+                expected
+            );
         }
     }
 
@@ -140,11 +175,13 @@ mod tests {
             failed: [entry(FAILED)].into(),
             suspected: [entry(SUSPECTED)].into(),
             parked: [entry(PARKED)].into(),
-            has_shared_roll: false,
+            ..UnhealthyServers::default()
         };
         let nothing = Demand::default;
         let expires = || Demand { expire_nodest_conn: true, ..nothing() };
-        let moves = || Demand { expire_quiescent_template: true, ..nothing() };
+        let waits = || Demand { spares_sticky_suspects: true, ..nothing() };
+        let moves = || Demand { expire_quiescent_template: true, ..waits() };
+        let relies = || Demand { expire_quiescent_template: true, ..nothing() };
         let resets = || Demand { stranding: [entry(PARKED)].into(), ..nothing() };
         let removes = || Demand { stranding: [entry(FAILED)].into(), ..nothing() };
 
@@ -157,17 +194,19 @@ mod tests {
             (vec![sticky(FAILED)], false, Switchable, moves()),
             (vec![sticky(SUSPECTED)], false, Switchable, nothing()),
             (vec![sticky(DRAINED)], false, Switchable, nothing()),
-            (vec![sticky(FAILED), sticky(SUSPECTED)], false, Switchable, moves()),
+            (vec![sticky(FAILED), sticky(SUSPECTED)], false, Switchable, waits()),
+            (vec![sticky(FAILED), unused(SUSPECTED)], false, Switchable, moves()),
+            (vec![sticky(FAILED), sticky(SUSPECTED)], false, KeptOn, relies()),
             (vec![sticky(FAILED), unused(DRAINED)], false, Switchable, moves()),
             (vec![sticky(FAILED), sticky(DRAINED)], false, Switchable, removes()),
-            (vec![sticky(FAILED), sticky(DRAINED)], false, KeptOn, moves()),
+            (vec![sticky(FAILED), sticky(DRAINED)], false, KeptOn, relies()),
             (vec![sticky(FAILED)], false, ReadOnly, removes()),
             (vec![unused(FAILED), sticky(DRAINED)], false, ReadOnly, nothing()),
             (vec![busy(PARKED)], false, Switchable, expires()),
             (vec![IdleServer { has_open_connections: true, ..unused(PARKED) }], false, Switchable, resets()),
             (vec![sticky(PARKED)], false, Switchable, resets()),
         ] {
-            let demand = decide(&idle, &unhealthy, has_orphans, template);
+            let demand = decide(&counters(&idle), &unhealthy, has_orphans, template);
             assert_eq!(demand, expected, "{idle:?}, {has_orphans}, {template:?}");
         }
     }

@@ -13,16 +13,17 @@ use lvs_core::time::Time;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl::{ExpireNodestConn, ExpireQuiescentTemplate};
 use lvs_protocol::sysctl_command::set_permanently;
 
-use super::demand::{self, Demand, Entry, IdleServer, TemplateSysctl, UnhealthyServers};
+use super::demand::{self, Demand, Entry, TemplateSysctl, UnhealthyServers};
 use super::lease::Lease;
 use super::orphans::{Deletions, FLUSH_TIME, Orphans};
 use super::servers_file::ServersFile;
-use super::{pause, roll};
+use super::{counters, pause, roll};
 
 /// For this long after a server has got weight 0, a handover may bring its first entries, just before their clients.
 const ARRIVAL_TIME: Duration = Duration::from_secs(30);
-/// The time between two updates while such entries would find a sysctl off. A handover takes longer.
-const ARRIVAL_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The time between two updates while such entries would find a sysctl off; a handover takes longer. It also applies while
+/// a weight of 0 from another program would move sticky clients.
+const FAST_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The time between two updates while a sticky server is down. On a backup, its templates can arrive at any time.
 const STICKY_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The time between two updates while another server has weight 0.
@@ -145,26 +146,27 @@ impl ResetSysctls {
         if deletions.reorders { pause::without_expiry(|| write(client)) } else { write(client) }
     }
 
-    /// Sets both sysctls for the kernel's `table`. Returns the failed servers that the daemon must remove instead.
+    /// Sets both sysctls for the kernel's `table`. Returns what the daemon must do for that.
     pub(crate) fn update(
         &mut self,
         client: &mut Client,
         table: &Table,
         unhealthy: &UnhealthyServers,
         now: Time,
-    ) -> BTreeSet<Entry> {
+    ) -> Demand {
         if !self.is_enabled {
             self.release();
-            return BTreeSet::new();
+            return Demand::default();
         }
 
         let began = clock::now();
-        let idle = read_idle_servers(client, table);
+        let counters = counters::read(client, table, unhealthy);
+        let idle = &counters.idle;
         let busy = idle.iter().filter(|server| server.has_connections).map(|server| server.entry);
         self.orphans.observe(table, busy, lifetime(client), now);
         self.servers_file.save(self.orphans.servers());
 
-        let decide = |template| demand::decide(&idle, unhealthy, self.orphans.must_end(), template);
+        let decide = |template| demand::decide(&counters, unhealthy, self.orphans.must_end(), template);
         let mut demand = decide(self.template_sysctl());
         if demand.expire_quiescent_template {
             self.template.reconcile(true);
@@ -185,7 +187,7 @@ impl ResetSysctls {
 
         let ended = clock::now();
         self.earliest_update = ended + (ended.since(began) * BACKOFF_FACTOR).min(STICKY_POLL_INTERVAL);
-        demand.stranding
+        demand
     }
 
     /// Returns when to read the counters again. The kernel reports no change of them.
@@ -196,8 +198,10 @@ impl ResetSysctls {
 
         if self.idle.is_empty() {
             None
-        } else if !is_prepared && now < self.arrivals_end {
-            Some(now + ARRIVAL_POLL_INTERVAL)
+        } else if (!is_prepared && now < self.arrivals_end)
+            || (has_sticky_failure && demand.spares_sticky_suspects)
+        {
+            Some(now + FAST_POLL_INTERVAL)
         } else if has_sticky_failure {
             Some(now + STICKY_POLL_INTERVAL)
         } else {
@@ -236,29 +240,6 @@ impl ResetSysctls {
         self.nodest.restore_files();
         self.template.restore_files();
     }
-}
-
-/// Returns the counters of the servers that have weight 0 in `table`. Without such servers, it makes no system call.
-fn read_idle_servers(client: &mut Client, table: &Table) -> Vec<IdleServer> {
-    let mut idle = Vec::new();
-    for (key, service) in &table.services {
-        if service.servers.values().all(|server| server.weight > 0) {
-            continue;
-        }
-
-        // A service that another program has just deleted has no servers. The next resync reports any other error.
-        _ = client.servers(key, |found| {
-            if service.servers.get(&found.endpoint).is_some_and(|server| server.weight == 0) {
-                idle.push(IdleServer {
-                    entry: (*key, found.endpoint),
-                    has_connections: found.active > 0 || found.inactive > 0,
-                    has_open_connections: found.active > 0,
-                    has_templates: found.persistent > 0,
-                });
-            }
-        });
-    }
-    idle
 }
 
 /// Returns how long a removed server can have connections. No packet renews their entries.

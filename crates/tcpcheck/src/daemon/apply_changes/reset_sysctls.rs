@@ -5,6 +5,7 @@ use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use crate::config::zero_weight::StickyClients;
 use crate::daemon::Daemon;
+use crate::sysctls::demand::Demand;
 
 impl Daemon {
     /// Applies the option at the start and in a reload. That must precede the write of the table.
@@ -33,7 +34,9 @@ impl Daemon {
 
         let mut unhealthy = self.monitor.unhealthy_servers();
         unhealthy.has_shared_roll = self.args.share_drains && self.monitor.is_rolling_sticky_server();
-        let stranding = table.update_sysctls(&unhealthy, now);
+        let Demand { stranding, spares_sticky_suspects, .. } = table.update_sysctls(&unhealthy, now);
+        self.monitor.spare_sticky_suspects(spares_sticky_suspects);
+
         let mut notes = Vec::new();
         if !stranding.is_empty() {
             notes = self.monitor.end_grace_periods(&stranding, table.writer().sysctls.can_flush(), now);

@@ -42,12 +42,8 @@ impl Monitor {
         let mut want = Table::default();
         while let Some(service) = self.services.next_marked() {
             service.settle_quorum(&self.options, &mut self.events);
-            let facts = capacity::facts::collect(
-                service,
-                &self.checks,
-                self.keeps_bound_clients,
-                self.last_outcome_at,
-            );
+            let facts =
+                capacity::facts::collect(service, &self.checks, self.sticky_policy, self.last_outcome_at);
             let decision = capacity::decide(&facts, &self.options);
             self.is_unsaved |= service.keep(&decision, &mut self.events);
             service.settle_peak(decision.is_in_peak, &self.drains);

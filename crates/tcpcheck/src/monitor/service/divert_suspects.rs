@@ -40,6 +40,15 @@ impl Evidence {
     }
 }
 
+/// What the sysctl `expire_quiescent_template` means for the suspects of persistent services.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::monitor) struct StickyPolicy {
+    /// True if the sysctl is known to be 0. It is read only while there are suspects.
+    keeps_bound_clients: bool,
+    /// True if `--reset-after` needs the sysctl. It must not move the clients of a server that is not down.
+    spares_suspects: bool,
+}
+
 /// Returns true if the evidence that a real server is down outweighs the cost of moving its clients. Weak evidence
 /// suffices only where weight 0 moves no session.
 pub(super) fn may_divert(
@@ -47,7 +56,7 @@ pub(super) fn may_divert(
     rs: u32,
     checks: &[Option<MonitoredCheck>],
     weight: u64,
-    keeps_bound_clients: bool,
+    sticky: StickyPolicy,
 ) -> bool {
     let Some((_, evidence)) = suspicion(service.server(rs), checks) else { return false };
     // A manual edit may have changed the scheduler or the persistence, on which the cost depends.
@@ -55,10 +64,14 @@ pub(super) fn may_divert(
         return false;
     }
     let vs = service.config();
+    if vs.persistence.is_some() && sticky.spares_suspects {
+        return false;
+    }
+
     let is_strong = evidence == Evidence::Strong;
     match vs.scheduler.as_str() {
         "rr" | "wrr" | "lc" | "wlc" | "sed" | "nq" | "twos" => {
-            is_strong || vs.persistence.is_none() || keeps_bound_clients
+            is_strong || vs.persistence.is_none() || sticky.keeps_bound_clients
         }
         // A director that returns from a network gap must hash like its peer, or it breaks the connections that began there.
         "mh" => is_strong || evidence == Evidence::Witnessed && hashes_each_connection(service),
@@ -142,7 +155,16 @@ impl Monitor {
 
     /// Records whether the kernel keeps persistent clients on a server with weight 0.
     pub(crate) fn set_keeps_bound_clients(&mut self, keeps: bool) {
-        if std::mem::replace(&mut self.keeps_bound_clients, keeps) == keeps {
+        self.set_sticky_policy(StickyPolicy { keeps_bound_clients: keeps, ..self.sticky_policy });
+    }
+
+    /// Records whether the suspects of persistent services must keep their weights.
+    pub(crate) fn spare_sticky_suspects(&mut self, spares: bool) {
+        self.set_sticky_policy(StickyPolicy { spares_suspects: spares, ..self.sticky_policy });
+    }
+
+    fn set_sticky_policy(&mut self, policy: StickyPolicy) {
+        if std::mem::replace(&mut self.sticky_policy, policy) == policy {
             return;
         }
         let suspected = self.checks.iter().flatten().filter(|check| check.suspicion.is_some());

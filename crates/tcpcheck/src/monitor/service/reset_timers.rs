@@ -226,6 +226,10 @@ impl Monitor {
                 }
             }
         }
+
+        if !unhealthy.failed.is_empty() {
+            unhealthy.own_services = self.all_keys().collect();
+        }
         unhealthy
     }
 

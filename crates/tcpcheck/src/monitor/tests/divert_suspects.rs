@@ -94,6 +94,20 @@ fn silence_diverts_a_persistent_service_only_while_no_session_moves() {
 }
 
 #[test]
+fn sticky_suspect_keeps_its_weight_while_the_sysctl_is_borrowed() {
+    for (lines, expected) in [("persistence_timeout 60", "1 2"), ("", "1=0 2")] {
+        let mut b = Fixture::new(&weighted("rr", lines, &[1, 1]));
+        assert_eq!(b.suspect(0, Some(Reason::Refused)), "1=0 2");
+
+        for (spares, expected) in [(true, expected), (false, "1=0 2")] {
+            b.monitor.spare_sticky_suspects(spares);
+            b.flush();
+            assert_eq!(b.servers(80), expected, "{lines}");
+        }
+    }
+}
+
+#[test]
 fn ten_seconds_of_silence_are_strong_evidence() {
     let mut b = Fixture::new(&weighted("mh", "", &[1, 1]).replace("retry 1 \n delay", "retry 3 \n delay"));
     b.pass_server("10.0.0.1");

@@ -8,7 +8,7 @@ use crate::monitor::check::patient_checks;
 use crate::monitor::check::responses::{Response, has_error, responds};
 use crate::monitor::server::real_server::Failure;
 use crate::monitor::server::steadiness::Recovery;
-use crate::monitor::service::divert_suspects;
+use crate::monitor::service::divert_suspects::{self, StickyPolicy};
 use crate::monitor::{MonitoredCheck, MonitoredService};
 
 pub(in crate::monitor) struct ServiceFacts {
@@ -60,7 +60,7 @@ pub(in crate::monitor) struct ServerFacts {
 pub(in crate::monitor) fn collect(
     service: &MonitoredService,
     checks: &[Option<MonitoredCheck>],
-    keeps_bound_clients: bool,
+    sticky_policy: StickyPolicy,
     now: Time,
 ) -> ServiceFacts {
     let mut servers = Vec::new();
@@ -87,7 +87,7 @@ pub(in crate::monitor) fn collect(
             has_missed_patient_check: patient_checks::has_missed(server, checks),
             recovery: server.recovery(),
             is_qualified: server.is_qualified(),
-            may_divert: divert_suspects::may_divert(service, id.rs, checks, live_weight, keeps_bound_clients),
+            may_divert: divert_suspects::may_divert(service, id.rs, checks, live_weight, sticky_policy),
         });
     }
 
