@@ -3,9 +3,9 @@
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 
-use lab::{SECONDS, pause};
+use lab::{SECONDS, pause, wait};
 
-use crate::site::{FILE, Site, WEB, web};
+use crate::site::{FILE, Site, WEB, web, weights};
 use crate::web_site::{WATCH, WebSite};
 
 /// The original, a link to ipvsctl, and ipvsctl under its own name.
@@ -27,25 +27,42 @@ fn begin_reboot(site: &mut Site, program: &str, seconds: u32) {
 }
 
 #[test]
-fn rebooted_server_returns_through_whichever_command_the_listing_suggests() {
+fn rebooted_server_stays_listed_for_its_script() {
     let plain = web(&[(1, 1), (2, 1)]);
     let sticky = plain.replace("-s wrr", "-s wrr -p 600");
-    for (rules, options) in [(&plain, RESET_AFTER), (&sticky, RESET_AFTER), (&plain, "")] {
+    for (rules, options) in
+        [(&plain, RESET_AFTER), (&sticky, RESET_AFTER), (&plain, ""), (&sticky, "--reset-after 0")]
+    {
         let (mut site, _daemon) = start(rules, options);
         for (program, seconds) in PROGRAMS.into_iter().flat_map(|program| [(program, 10), (program, 45)]) {
             begin_reboot(&mut site, program, seconds);
-
-            let is_listed = site.director.ok(&format!("{program} -Ln {WEB}")).contains(" 10.0.0.1:80 ");
-            assert_eq!(is_listed, options == RESET_AFTER, "{program} after {seconds} s");
-            let command = if is_listed { "-e" } else { "-a" };
-            site.director.ok(&format!("{program} {command} {WEB} -r 10.0.0.1 -g -w 1"));
+            assert_eq!(site.weights(), [(1, 0), (2, 1)], "{program} after {seconds} s");
+            site.director.ok(&format!("{program} -e {WEB} -r 10.0.0.1 -g -w 1"));
 
             // The checks still decide whether it gets clients.
-            site.expect(if is_listed { &[(1, 0), (2, 1)] } else { &[(2, 1)] });
+            let without_clients: &[_] = if options == RESET_AFTER { &[(1, 0), (2, 1)] } else { &[(2, 1)] };
+            wait(3 * SECONDS, "the failed server's entry", || site.weights() == without_clients);
             site.repair(1);
             site.expect(&[(1, 1), (2, 1)]);
             assert_eq!(&site.saved(), rules, "{program} after {seconds} s");
         }
+    }
+}
+
+#[test]
+fn dead_server_with_weight_0_is_listed_whatever_came_first() {
+    for options in [RESET_AFTER, ""] {
+        let (mut site, daemon) = start(&web(&[(1, 1), (2, 1)]), options);
+        site.fail(1);
+        wait(60 * SECONDS, "the removal", || site.weights() == [(2, 1)]);
+
+        site.director.ok(&format!("ipvsctl -e {WEB} -r 10.0.0.1 -g -w 0"));
+        site.expect(&[(1, 0), (2, 1)]);
+
+        daemon.kill();
+        let _daemon = site.watch(options);
+        assert_eq!(site.weights(), [(1, 0), (2, 1)], "{options}");
+        assert!(!site.director.tcpcheck_status().services[0].servers[0].up, "{options}");
     }
 }
 
@@ -77,10 +94,29 @@ fn listed_server_still_loses_its_pool_in_time() {
 
     site.fail_page(1);
     daemon.wait_for_line("resetting the connections of 10.0.0.1:80", 30 * SECONDS);
-    site.expect(&[(2, 1)]);
-    site.expect(&[(1, 0), (2, 1)]);
+    pause(SECONDS);
+    assert_eq!(weights(&site.director), [(1, 0), (2, 1)]);
 
     stream.set_read_timeout(Some(10 * SECONDS)).expect("a timeout");
     let response = stream.write_all(b"HEAD / HTTP/1.0\r\n\r\n").and_then(|()| stream.read(&mut [0; 64]));
     assert_eq!(response.map_err(|e| e.kind()), Err(ErrorKind::ConnectionReset));
+}
+
+#[test]
+fn sticky_client_leaves_a_failed_server_with_weight_0_without_any_option() {
+    let site = WebSite::new();
+    site.director.ok("ip address add 10.0.0.100/32 dev ens192");
+    site.director.write(FILE, &web(&[(1, 1), (2, 0)]).replace("-s wrr", "-s wrr -p 600"));
+    let _daemon = site.start(WATCH);
+    drop(site.client.on_net(|| TcpStream::connect("10.0.0.100:80").expect("a connection")));
+    site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.2 -g -w 1"));
+    site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.1 -g -w 0"));
+
+    site.fail_page(1);
+    site.expect(&[(2, 1)]);
+    drop(site.client.on_net(|| TcpStream::connect("10.0.0.100:80").expect("a connection")));
+    assert!(site.director.ok("ipvsadm -Lnc").contains(" 10.0.0.2:80"));
+
+    site.repair_page(1);
+    site.expect(&[(1, 0), (2, 1)]);
 }

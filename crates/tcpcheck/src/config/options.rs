@@ -30,7 +30,7 @@ pub(crate) struct Options {
     pub quiescent: bool,
     /// How long a failed server stays in the table with weight 0.
     pub reset_after: Option<Duration>,
-    /// True if a failed server whose own weight is 0 stays in the table beyond that time, so that ipvsadm can edit it.
+    /// True if a failed server whose own weight is 0 stays in the table, so that ipvsadm can edit it.
     pub parks_idle_servers: bool,
     /// True if passed attempts close their connections with RST.
     pub reset: bool,

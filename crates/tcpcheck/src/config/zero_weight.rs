@@ -12,7 +12,8 @@
 //! | Persistence, unless the sticky clients are moved | removal | removal | removal |
 //!
 //! A failure may last, so any doubt removes the server. A roll is short, and its server has had weight 0 since the drain.
-//! A removal would only cut the requests that it is finishing.
+//! A removal would only cut the requests that it is finishing. With `--rules`, a failed server whose own weight is 0
+//! leaves only while the kernel's counters show such clients.
 
 use lvs_core::ipvs::table::{Protocol, Service, ServiceKey};
 

@@ -109,6 +109,11 @@ impl Monitor {
         self.options.reset_after.is_some()
     }
 
+    /// Returns true if a failed server whose own weight is 0 stays in the table.
+    pub(crate) fn parks_idle_servers(&self) -> bool {
+        self.options.parks_idle_servers
+    }
+
     /// Returns what the sticky clients of a failed server do while it has weight 0.
     pub(crate) fn sticky_clients_after_failure(&self) -> StickyClients {
         self.options.sticky_clients_after_failure()

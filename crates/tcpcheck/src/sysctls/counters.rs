@@ -1,6 +1,6 @@
 //! Reads the kernel's counters of the servers that have weight 0.
 
-use lvs_core::ipvs::table::Table;
+use lvs_core::ipvs::table::{Protocol, ServiceKey, Table};
 use lvs_core::sys::netlink::ipvs::Client;
 
 use super::demand::{Counters, IdleServer, UnhealthyServers};
@@ -17,6 +17,7 @@ pub(super) fn read(client: &mut Client, table: &Table, unhealthy: &UnhealthyServ
         }
 
         let is_foreign = is_at_risk && !unhealthy.own_services.contains(key);
+        let is_tcp = matches!(key, ServiceKey::Addr { protocol: Protocol::Tcp, .. });
         // A service that another program has just deleted has no servers. The next resync reports any other error.
         _ = client.servers(key, |found| {
             counters.has_foreign_templates |= is_foreign && found.persistent > 0;
@@ -25,8 +26,11 @@ pub(super) fn read(client: &mut Client, table: &Table, unhealthy: &UnhealthyServ
                     entry: (*key, found.endpoint),
                     has_connections: found.active > 0 || found.inactive > 0,
                     has_open_connections: found.active > 0,
+                    has_flows: !is_tcp && found.inactive > 0,
                     has_templates: found.persistent > 0,
                 });
+            } else if service.servers.get(&found.endpoint).is_some_and(|cached| cached.weight == 0) {
+                counters.has_raised_weight = true;
             }
         });
     }

@@ -4,6 +4,7 @@
 //! that a script undoes at once. `expire_quiescent_template` moves the sticky clients of every server with weight 0.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::ServiceKey;
@@ -18,7 +19,7 @@ pub(crate) struct UnhealthyServers {
     pub failed: BTreeSet<Entry>,
     /// Those of persistent services that only passive failure detection has reported.
     pub suspected: BTreeSet<Entry>,
-    /// Those that stay in the table although their time is over, provided that no client depends on them.
+    /// Those that stay in the table because their own weight is 0, provided that no client depends on them.
     pub parked: BTreeSet<Entry>,
     /// The services of this daemon. It is filled only while a server has [failed](Self::failed).
     pub own_services: BTreeSet<ServiceKey>,
@@ -32,6 +33,8 @@ pub(super) struct Counters {
     pub idle: Vec<IdleServer>,
     /// True if another program's service has sticky clients. That program can set a weight of 0 at any time.
     pub has_foreign_templates: bool,
+    /// True if a server that had weight 0 has got a higher one from another program.
+    pub has_raised_weight: bool,
 }
 
 /// The kernel's counters of a server with weight 0.
@@ -41,7 +44,18 @@ pub(super) struct IdleServer {
     /// True if it has entries in the connection table, even of closed connections.
     pub has_connections: bool,
     pub has_open_connections: bool,
+    /// True if it may have UDP flows, which never choose a server again.
+    pub has_flows: bool,
     pub has_templates: bool,
+}
+
+/// What the removal of a server does to its clients.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Removal {
+    /// True if the kernel drops the server's entries at once.
+    pub flushes: bool,
+    /// The longest timeout of a connection.
+    pub lifetime: Duration,
 }
 
 /// Whether the daemon controls `expire_quiescent_template`.
@@ -56,7 +70,7 @@ pub(super) enum TemplateSysctl {
 
 /// What the daemon must do about the sysctls.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Demand {
+pub(super) struct Demand {
     pub expire_nodest_conn: bool,
     pub expire_quiescent_template: bool,
     /// True if no suspect of a persistent service may have weight 0, because the borrowed sysctl would move its clients.
@@ -75,16 +89,15 @@ pub(super) fn decide(
     // Without the sysctl, a client that reuses the port of a closed connection returns to a server with weight 0.
     let expire_nodest_conn = has_orphans || counters.idle.iter().any(|server| server.has_connections);
 
-    let (mut must_move, mut stranding) = (BTreeSet::new(), BTreeSet::new());
+    let (mut must_move, mut stranding) =
+        (BTreeSet::new(), stranding_parked(counters, unhealthy, true, template));
     let (mut must_stay, mut has_diverted_suspect) = (counters.has_foreign_templates, false);
     for server in &counters.idle {
-        if unhealthy.parked.contains(&server.entry) {
-            if server.has_open_connections || server.has_templates {
-                stranding.insert(server.entry);
-            }
-        } else if !server.has_templates {
+        if !server.has_templates || unhealthy.parked.contains(&server.entry) {
             continue;
-        } else if unhealthy.failed.contains(&server.entry) {
+        }
+
+        if unhealthy.failed.contains(&server.entry) {
             must_move.insert(server.entry);
         } else if unhealthy.suspected.contains(&server.entry) {
             has_diverted_suspect = true;
@@ -109,6 +122,25 @@ pub(super) fn decide(
     Demand { expire_nodest_conn, expire_quiescent_template, spares_sticky_suspects, stranding }
 }
 
+/// Returns the parked servers whose clients only a removal can free. `resets` is true if a removal resets connections;
+/// otherwise, it would only make them hang.
+pub(super) fn stranding_parked(
+    counters: &Counters,
+    unhealthy: &UnhealthyServers,
+    resets: bool,
+    template: TemplateSysctl,
+) -> BTreeSet<Entry> {
+    let mut stranding = BTreeSet::new();
+    for server in &counters.idle {
+        let has_sticky_clients = server.has_templates && template != TemplateSysctl::KeptOn;
+        let has_clients = has_sticky_clients || server.has_flows || (resets && server.has_open_connections);
+        if has_clients && unhealthy.parked.contains(&server.entry) {
+            stranding.insert(server.entry);
+        }
+    }
+    stranding
+}
+
 #[cfg(test)]
 mod tests {
     use super::TemplateSysctl::{KeptOn, ReadOnly, Switchable};
@@ -128,6 +160,7 @@ mod tests {
             entry: entry(server),
             has_connections: false,
             has_open_connections: false,
+            has_flows: false,
             has_templates: false,
         }
     }
@@ -152,6 +185,25 @@ mod tests {
         let expected = Demand { stranding: [entry(FAILED)].into(), ..Demand::default() };
         assert_eq!(decide(&counters, &unhealthy, false, Switchable), expected);
         assert!(decide(&counters, &unhealthy, false, KeptOn).stranding.is_empty());
+    }
+
+    #[test]
+    fn parked_server_leaves_only_if_that_frees_a_client() {
+        let unhealthy = UnhealthyServers { parked: [entry(PARKED)].into(), ..UnhealthyServers::default() };
+        let open = IdleServer { has_open_connections: true, ..busy(PARKED) };
+
+        for (server, resets, template, leaves) in [
+            (busy(PARKED), true, Switchable, false),
+            (open, true, Switchable, true),
+            (open, false, Switchable, false),
+            (IdleServer { has_flows: true, ..busy(PARKED) }, false, KeptOn, true),
+            (sticky(PARKED), false, Switchable, true),
+            (sticky(PARKED), true, KeptOn, false),
+            (sticky(DRAINED), true, Switchable, false),
+        ] {
+            let stranding = stranding_parked(&counters(&[server]), &unhealthy, resets, template);
+            assert_eq!(!stranding.is_empty(), leaves, "{server:?}, {resets}, {template:?}");
+        }
     }
 
     #[test]

@@ -12,5 +12,3 @@ pub(crate) mod pause;
 pub(crate) mod reset_after;
 pub(crate) mod roll;
 mod servers_file;
-
-pub(crate) use orphans::FLUSH_TIME;

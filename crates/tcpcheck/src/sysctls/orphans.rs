@@ -14,7 +14,7 @@ use lvs_core::time::Time;
 use super::demand::Entry;
 
 /// How long the sysctl stays on after the kernel has dropped connections. vrrpd must see the value to fetch them again.
-pub(crate) const FLUSH_TIME: Duration = Duration::from_secs(3);
+pub(super) const FLUSH_TIME: Duration = Duration::from_secs(3);
 /// How long a script has to add a deleted server again.
 const REBUILD_TIME: Duration = Duration::from_secs(6);
 /// Each deletion extends the wait of the earlier ones, but only up to this time.

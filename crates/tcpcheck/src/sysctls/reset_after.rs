@@ -1,4 +1,6 @@
 //! `--reset-after`: reads what [`demand`] needs from the kernel, and sets the two sysctls.
+//!
+//! Without that option, it only watches the clients of the parked servers.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -9,11 +11,11 @@ use lvs_core::ipvs::load::Ops;
 use lvs_core::ipvs::table::Table;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_core::time::Time;
+use lvs_core::time::{Time, earliest};
 use lvs_protocol::ipvs_sysctl::IpvsSysctl::{ExpireNodestConn, ExpireQuiescentTemplate};
 use lvs_protocol::sysctl_command::set_permanently;
 
-use super::demand::{self, Demand, Entry, TemplateSysctl, UnhealthyServers};
+use super::demand::{self, Counters, Demand, Entry, Removal, TemplateSysctl, UnhealthyServers};
 use super::lease::Lease;
 use super::orphans::{Deletions, FLUSH_TIME, Orphans};
 use super::servers_file::ServersFile;
@@ -24,14 +26,25 @@ const ARRIVAL_TIME: Duration = Duration::from_secs(30);
 /// The time between two updates while such entries would find a sysctl off; a handover takes longer. It also applies while
 /// a weight of 0 from another program would move sticky clients.
 const FAST_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The time between two updates while a sticky server is down. On a backup, its templates can arrive at any time.
-const STICKY_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The time between two updates while a sticky or parked server is down. On a backup, its entries can arrive at any time.
+const FAILURE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The time between two updates while another server has weight 0.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// After an update, this many times its duration passes before the next. That bounds the cost in a large table.
 const BACKOFF_FACTOR: u32 = 20;
 /// The kernel's default timeout of an open TCP connection, which is its longest.
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(900);
+
+/// What the daemon must do after an update of the sysctls.
+#[derive(Debug, Default)]
+pub(crate) struct Followup {
+    /// The failed servers to remove now, because nothing else can move their clients.
+    pub stranding: BTreeSet<Entry>,
+    /// True if the suspects of persistent services must keep their weights.
+    pub spares_sticky_suspects: bool,
+    /// True if another program has raised a weight of 0, perhaps that of a failed server.
+    pub has_raised_weight: bool,
+}
 
 /// The sysctls that depend on the table of a daemon.
 pub(crate) struct ResetSysctls {
@@ -117,9 +130,10 @@ impl ResetSysctls {
         Some(self.due?.max(self.earliest_update))
     }
 
-    /// Returns true if the removal of a server ends its connections at once.
-    pub(crate) fn can_flush(&self) -> bool {
-        self.flushes && !self.nodest.is_unavailable()
+    /// Returns what the removal of a server would do to its clients now.
+    pub(crate) fn removal(&self, client: &mut Client) -> Removal {
+        let resets = if self.is_enabled { !self.nodest.is_unavailable() } else { ExpireNodestConn.is_on() };
+        Removal { flushes: self.flushes && resets, lifetime: lifetime(client) }
     }
 
     /// Records that the table or the health of a server may have changed.
@@ -146,27 +160,57 @@ impl ResetSysctls {
         if deletions.reorders { pause::without_expiry(|| write(client)) } else { write(client) }
     }
 
-    /// Sets both sysctls for the kernel's `table`. Returns what the daemon must do for that.
+    /// Sets both sysctls for the kernel's `table`. Returns what the daemon must do in addition.
     pub(crate) fn update(
         &mut self,
         client: &mut Client,
         table: &Table,
         unhealthy: &UnhealthyServers,
         now: Time,
-    ) -> Demand {
+    ) -> Followup {
         if !self.is_enabled {
             self.release();
-            return Demand::default();
+            if unhealthy.parked.is_empty() {
+                return Followup::default();
+            }
         }
 
         let began = clock::now();
         let counters = counters::read(client, table, unhealthy);
-        let idle = &counters.idle;
-        let busy = idle.iter().filter(|server| server.has_connections).map(|server| server.entry);
-        self.orphans.observe(table, busy, lifetime(client), now);
+        let mut followup = Followup { has_raised_weight: counters.has_raised_weight, ..Followup::default() };
+        if self.is_enabled {
+            let demand = self.borrow(&counters, table, unhealthy, lifetime(client), now);
+            (followup.stranding, followup.spares_sticky_suspects) =
+                (demand.stranding, demand.spares_sticky_suspects);
+        } else {
+            followup.stranding = demand::stranding_parked(
+                &counters,
+                unhealthy,
+                ExpireNodestConn.is_on(),
+                self.template_sysctl(),
+            );
+            self.due = Some(now + FAILURE_POLL_INTERVAL);
+        }
+
+        let ended = clock::now();
+        self.earliest_update = ended + (ended.since(began) * BACKOFF_FACTOR).min(FAILURE_POLL_INTERVAL);
+        followup
+    }
+
+    /// Borrows the sysctls that are needed, restores the others, and schedules the next update.
+    fn borrow(
+        &mut self,
+        counters: &Counters,
+        table: &Table,
+        unhealthy: &UnhealthyServers,
+        lifetime: Duration,
+        now: Time,
+    ) -> Demand {
+        let busy = counters.idle.iter().filter(|server| server.has_connections).map(|server| server.entry);
+        self.orphans.observe(table, busy, lifetime, now);
         self.servers_file.save(self.orphans.servers());
 
-        let decide = |template| demand::decide(&counters, unhealthy, self.orphans.must_end(), template);
+        let decide = |template| demand::decide(counters, unhealthy, self.orphans.must_end(), template);
         let mut demand = decide(self.template_sysctl());
         if demand.expire_quiescent_template {
             self.template.reconcile(true);
@@ -178,15 +222,12 @@ impl ResetSysctls {
         }
         self.nodest.reconcile(demand.expire_nodest_conn);
 
-        let before = std::mem::replace(&mut self.idle, idle.iter().map(|server| server.entry).collect());
+        let before =
+            std::mem::replace(&mut self.idle, counters.idle.iter().map(|server| server.entry).collect());
         if !self.idle.is_subset(&before) {
             self.arrivals_end = now + ARRIVAL_TIME;
         }
-        self.due =
-            [self.next_poll(&demand, unhealthy, now), self.orphans.deadline()].into_iter().flatten().min();
-
-        let ended = clock::now();
-        self.earliest_update = ended + (ended.since(began) * BACKOFF_FACTOR).min(STICKY_POLL_INTERVAL);
+        self.due = earliest([self.next_poll(&demand, unhealthy, now), self.orphans.deadline()]);
         demand
     }
 
@@ -202,8 +243,8 @@ impl ResetSysctls {
             || (has_sticky_failure && demand.spares_sticky_suspects)
         {
             Some(now + FAST_POLL_INTERVAL)
-        } else if has_sticky_failure {
-            Some(now + STICKY_POLL_INTERVAL)
+        } else if has_sticky_failure || !unhealthy.parked.is_empty() {
+            Some(now + FAILURE_POLL_INTERVAL)
         } else {
             Some(now + POLL_INTERVAL)
         }

@@ -1,6 +1,6 @@
 //! Decides the table entry of a real server that has failed: weight 0, which keeps its connections, or none.
 //!
-//! `--quiescent`, `--reset-after`, `inhibit_on_failure` and a roll all have a say.
+//! `--quiescent`, `--reset-after`, `inhibit_on_failure`, a roll and the server's own weight all have a say.
 
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::{Server, ServiceEntry, ServiceKey, Table};
@@ -33,6 +33,8 @@ struct ServerFacts {
     is_removed: bool,
     /// True if the time of `--reset-after` is over.
     is_overdue: bool,
+    /// True if the server stays listed because its own weight is 0.
+    is_parked: bool,
     /// The kernel's entry, if a roll has drained the server.
     in_roll: Option<Server>,
 }
@@ -48,7 +50,8 @@ struct Policy {
 
 fn presence(server: &ServerFacts, effect: ZeroWeight, policy: Policy) -> Presence {
     let may_be_idle = server.has_failed && !server.is_removed && !server.is_overdue;
-    if may_be_idle && policy.quiesces && effect.suffices_for(Cause::Failure(policy.after_failure)) {
+    let is_quiesced = policy.quiesces && effect.suffices_for(Cause::Failure(policy.after_failure));
+    if may_be_idle && (is_quiesced || server.is_parked) {
         return Presence::Idle;
     }
 
@@ -67,8 +70,10 @@ fn presence(server: &ServerFacts, effect: ZeroWeight, policy: Policy) -> Presenc
 
 /// Gives each real server of the services in `want` the entry that [`presence`] decides.
 pub(super) fn decide_entries(monitor: &Monitor, want: &mut Table, host: &HostState<'_>) {
-    // Every write comes here, and most daemons have none of these.
-    if !monitor.is_quiescent() && !monitor.resets_connections() && monitor.drains().of_rolls().is_empty() {
+    // Every write comes here, and most daemons with a keepalived.conf have none of these.
+    let lists_failed_servers =
+        monitor.is_quiescent() || monitor.resets_connections() || monitor.parks_idle_servers();
+    if !lists_failed_servers && monitor.drains().of_rolls().is_empty() {
         return;
     }
 
@@ -104,6 +109,7 @@ fn decide_service(
             has_failed: !server.counts_as_up(),
             is_removed: server.health().removed,
             is_overdue: monitor.resets_connections() && server.grace_period().has_run_out(),
+            is_parked: server.grace_period().is_parked(),
             in_roll: if is_rolled { host.kernel_entry(key, endpoint) } else { None },
         };
 
@@ -170,6 +176,7 @@ mod tests {
             (failed, sticky, quiescent, Unchanged),
             (failed, sticky, resetting, Idle),
             (ServerFacts { is_removed: true, ..failed }, plain, resetting, Unchanged),
+            (ServerFacts { is_parked: true, ..failed }, sticky, removing, Idle),
             (overdue, plain, resetting, Unchanged),
             (ServerFacts { weight: Some(0), ..overdue }, plain, resetting, Absent),
             (ServerFacts { weight: Some(1), ..overdue }, plain, resetting, Unchanged),

@@ -22,7 +22,8 @@ use lvs_core::time::Time;
 use crate::config::server_order::ServerOrder;
 use crate::monitor::service::manual_edits::detect::ServerEdits;
 use crate::scale_out::mh_order::IdleWeights;
-use crate::sysctls::demand::{Demand, UnhealthyServers};
+use crate::sysctls::demand::UnhealthyServers;
+use crate::sysctls::reset_after::Followup;
 use crate::table::reconcile::{Keep, Reconciler, RejectedOp};
 use crate::table::writer::Writer;
 
@@ -114,8 +115,8 @@ impl KernelTable {
         self.reconciler.ipvs().sysctls.deadline()
     }
 
-    /// Sets the sysctls of `--reset-after`. Returns what the monitor must do for that.
-    pub(crate) fn update_sysctls(&mut self, unhealthy: &UnhealthyServers, now: Time) -> Demand {
+    /// Sets the sysctls of `--reset-after`. Returns what the daemon must do in addition.
+    pub(crate) fn update_sysctls(&mut self, unhealthy: &UnhealthyServers, now: Time) -> Followup {
         let (writer, contents) = self.reconciler.parts();
         writer.sysctls.update(&mut writer.client, contents, unhealthy, now)
     }

@@ -5,7 +5,6 @@ use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use crate::config::zero_weight::StickyClients;
 use crate::daemon::Daemon;
-use crate::sysctls::demand::Demand;
 
 impl Daemon {
     /// Applies the option at the start and in a reload. That must precede the write of the table.
@@ -34,12 +33,20 @@ impl Daemon {
 
         let mut unhealthy = self.monitor.unhealthy_servers();
         unhealthy.has_shared_roll = self.args.share_drains && self.monitor.is_rolling_sticky_server();
-        let Demand { stranding, spares_sticky_suspects, .. } = table.update_sysctls(&unhealthy, now);
-        self.monitor.spare_sticky_suspects(spares_sticky_suspects);
+        let followup = table.update_sysctls(&unhealthy, now);
+        self.monitor.spare_sticky_suspects(followup.spares_sticky_suspects);
+        if followup.has_raised_weight && self.rules.is_some() {
+            table.next_resync = now;
+        }
 
         let mut notes = Vec::new();
-        if !stranding.is_empty() {
-            notes = self.monitor.end_grace_periods(&stranding, table.writer().sysctls.can_flush(), now);
+        if !followup.stranding.is_empty() {
+            let writer = table.writer();
+            notes = self.monitor.end_grace_periods(
+                &followup.stranding,
+                writer.sysctls.removal(&mut writer.client),
+                now,
+            );
         }
 
         // While the sysctl is on, weak evidence no longer justifies weight 0.

@@ -6,10 +6,10 @@ use lvs_protocol::tcpcheck::DrainMode;
 use smallvec::SmallVec;
 
 use super::steadiness::Recovery;
-use crate::checks::outcome::Reason;
+use crate::checks::outcome::{Outcome, Reason};
 use crate::monitor::MonitoredCheck;
 use crate::monitor::check::vip_probes::{Purpose, VipProbe};
-use crate::monitor::service::reset_timers::GracePeriod;
+use crate::monitor::service::grace_period::GracePeriod;
 
 /// The current outage of a server that had clients when it failed.
 #[derive(Clone, Copy, Debug)]
@@ -138,6 +138,12 @@ impl MonitoredServer {
 
     pub(in crate::monitor) fn set_grace_period(&mut self, period: GracePeriod) {
         self.grace_period = period;
+    }
+
+    /// Returns true if the latest attempt of each of the server's checks has passed.
+    pub(in crate::monitor) fn is_passing(&self, checks: &[Option<MonitoredCheck>]) -> bool {
+        let mut own = self.checks().flat_map(|number| &checks[number as usize]);
+        own.all(|check| matches!(check.attempts.last(), Some(Outcome::Pass { .. })))
     }
 
     /// Returns true if each of the server's checks has passed at some time. A pass of the probe stands for its standby.

@@ -20,12 +20,17 @@ impl SavedState {
         keys: &[Vec<ServiceKey>],
         found: &Table,
     ) -> BTreeSet<ServerId> {
+        let mut quiesced = BTreeSet::new();
+        for (id, _, server) in servers(config) {
+            if *server.weight == 0 && self.failed.contains(&id) {
+                quiesced.insert(id);
+            }
+        }
         if !options.quiesces() && !self.was_quiescent {
-            return BTreeSet::new();
+            return quiesced;
         }
 
         let edited = manually_edited(config, keys, &self.edits);
-        let mut quiesced = BTreeSet::new();
         for (id, _, server) in servers(config) {
             // The previous daemon may have had `--reset-after`, although this one has neither option.
             let had_reset_after = !options.quiescent && self.failed.contains(&id);

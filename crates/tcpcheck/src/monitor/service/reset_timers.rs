@@ -1,52 +1,22 @@
-//! `--reset-after`: times how long each failed server has had weight 0.
+//! Runs the [grace period](super::grace_period) of each failed server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use lvs_core::conf::model::RealServer;
-use lvs_core::desired::ServerHealth;
+use lvs_core::conf::model::{RealServer, VirtualServer};
 use lvs_core::ipvs::table::Table;
 use lvs_core::time::Time;
 
+use super::grace_period::{Facts, GracePeriod, OnFailure};
 use crate::config::build_checks::servers;
 use crate::config::entry_endpoint;
 use crate::config::options::Options;
 use crate::config::service_names::name;
-use crate::config::zero_weight::{Cause, StickyClients, ZeroWeight};
+use crate::config::zero_weight::{Cause, StickyClients, ZeroWeight, has_fallback};
 use crate::drain::drain_list::DrainList;
 use crate::monitor::event::seconds;
-use crate::monitor::{Monitor, MonitoredService};
-use crate::sysctls::FLUSH_TIME;
-use crate::sysctls::demand::{Entry, UnhealthyServers};
-
-/// The time in which a failed server has weight 0 and keeps its connections.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum GracePeriod {
-    /// No timer runs: the server is up, kept or finishing its requests, or the option is off.
-    Unused,
-    RunningSince(Time),
-    /// The time is over, but the server's own weight is 0. It stays listed, so that the script which has set that
-    /// weight can still edit it.
-    Parked {
-        was_reset: bool,
-    },
-    /// A parked server is out of the table for a moment, which ends its connections.
-    ResettingSince(Time),
-    /// Under `--reset-after`, the server stays out of the table until it is up or kept.
-    Over,
-}
-
-/// What a failure of its checks means for a server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum OnFailure {
-    /// Weight 0 would strand its clients.
-    Remove,
-    StartTimer,
-    /// The timer ends in [`GracePeriod::Parked`].
-    Park,
-    /// The server is drained, and may have closed its listener in order to finish its requests.
-    LetFinish,
-}
+use crate::monitor::{Monitor, MonitoredCheck, MonitoredService};
+use crate::sysctls::demand::{Entry, Removal, UnhealthyServers};
 
 impl OnFailure {
     /// `quiesces` is true if the options give a failed server of this virtual server weight 0.
@@ -69,42 +39,14 @@ impl OnFailure {
     }
 }
 
-impl GracePeriod {
-    /// Returns the state at `now`.
-    fn next(self, health: &ServerHealth, on_failure: OnFailure, limit: Option<Duration>, now: Time) -> Self {
-        if health.up || health.kept {
-            return Self::Unused;
-        }
-        if on_failure == OnFailure::Remove || health.removed {
-            return Self::Over;
-        }
-
-        let Some(limit) = limit else { return Self::Unused };
-        let since = match self {
-            Self::Over => return Self::Over,
-            Self::ResettingSince(since) if now.since(since) < FLUSH_TIME => return self,
-            _ if on_failure == OnFailure::LetFinish => return Self::Unused,
-            Self::Parked { .. } if on_failure == OnFailure::Park => return self,
-            Self::ResettingSince(_) if on_failure == OnFailure::Park => {
-                return Self::Parked { was_reset: true };
-            }
-            Self::Unused | Self::Parked { .. } | Self::ResettingSince(_) => now,
-            Self::RunningSince(since) => since,
-        };
-
-        if now.since(since) < limit {
-            Self::RunningSince(since)
-        } else if on_failure == OnFailure::Park {
-            Self::Parked { was_reset: false }
-        } else {
-            Self::Over
-        }
-    }
-
-    /// Returns true if the server must not be in the table.
-    pub(crate) fn has_run_out(self) -> bool {
-        matches!(self, Self::Over | Self::ResettingSince(_))
-    }
+/// Returns true if a failed server stays listed because its own weight is 0.
+///
+/// The scheduler dh would refuse its clients, and a roll has [its own rule](crate::config::zero_weight).
+fn may_park(vs: &VirtualServer, server: &RealServer, options: &Options, drains: &DrainList) -> bool {
+    options.parks_idle_servers
+        && *server.weight == 0
+        && has_fallback(&vs.scheduler)
+        && !drains.is_rolled(*server.endpoint)
 }
 
 /// The grace periods that are running.
@@ -124,6 +66,7 @@ impl ResetTimers {
         &mut self,
         service: &mut MonitoredService,
         want: &Table,
+        checks: &[Option<MonitoredCheck>],
         options: &Options,
         drains: &DrainList,
     ) {
@@ -138,23 +81,19 @@ impl ResetTimers {
 
         for rs in 0..service.config().real_servers.len() as u32 {
             let (config, server) = (&service.config().real_servers[rs as usize], service.server(rs));
-            let on_failure =
-                match OnFailure::of(config, service.config().persistence.is_some(), quiesces, drains) {
-                    OnFailure::StartTimer if options.parks_idle_servers && *config.weight == 0 => {
-                        OnFailure::Park
-                    }
-                    other => other,
-                };
-            let period =
-                server.grace_period().next(server.health(), on_failure, options.reset_after, self.now);
+            let facts = Facts {
+                health: *server.health(),
+                on_failure: OnFailure::of(config, service.config().persistence.is_some(), quiesces, drains),
+                may_park: may_park(service.config(), config, options, drains),
+                is_passing: server.is_passing(checks),
+            };
+            let period = server.grace_period().next(facts, options.reset_after, self.now);
 
             match (server.grace_period(), period, options.reset_after) {
                 (_, GracePeriod::RunningSince(since), Some(limit)) => {
                     self.schedule(service.index(), since + limit);
                 }
-                (_, GracePeriod::ResettingSince(since), _) => {
-                    self.schedule(service.index(), since + FLUSH_TIME);
-                }
+                (_, GracePeriod::Absent { until, .. }, _) => self.schedule(service.index(), until),
                 (GracePeriod::RunningSince(since), GracePeriod::Over, Some(_)) => self.notes.push(format!(
                     "{}: resetting the connections of {}, which has had weight 0 for {}",
                     name(service.config()),
@@ -206,7 +145,7 @@ impl Monitor {
     /// A sticky server with `inhibit_on_failure` does not count as failed, because that keyword asks that its clients stay.
     pub(crate) fn unhealthy_servers(&self) -> UnhealthyServers {
         let mut unhealthy = UnhealthyServers::default();
-        if !self.resets_connections() {
+        if !self.resets_connections() && !self.parks_idle_servers() {
             return unhealthy;
         }
 
@@ -219,8 +158,11 @@ impl Monitor {
                     if is_sticky && server.health().suspected {
                         unhealthy.suspected.extend(entries);
                     }
-                } else if matches!(server.grace_period(), GracePeriod::Parked { .. }) {
-                    unhealthy.parked.extend(entries);
+                } else if server.grace_period().is_parked() {
+                    // Its script may be about to restore its weight, and its clients are served again.
+                    if !server.is_passing(&self.checks) {
+                        unhealthy.parked.extend(entries);
+                    }
                 } else if is_sticky && !server.grace_period().has_run_out() && !*config.inhibit_on_failure {
                     unhealthy.failed.extend(entries);
                 }
@@ -233,12 +175,12 @@ impl Monitor {
         unhealthy
     }
 
-    /// Removes these failed servers without waiting any longer. With `is_flushed`, that ends their connections at once,
-    /// so a server whose own weight is 0 can return to the table. Returns a log line for each server.
+    /// Removes these failed servers without waiting any longer. Those whose own weight is 0 return to the table once
+    /// their clients are gone. Returns a log line for each server that `--reset-after` resets.
     pub(crate) fn end_grace_periods(
         &mut self,
         entries: &BTreeSet<Entry>,
-        is_flushed: bool,
+        removal: Removal,
         now: Time,
     ) -> Vec<String> {
         let mut notes = Vec::new();
@@ -250,19 +192,25 @@ impl Monitor {
             }
 
             let before = server.grace_period();
-            let reason = match before {
-                GracePeriod::Parked { .. } => "which is still down",
-                _ => "because nothing else can move only its sticky clients",
-            };
-            let note = format!("{}: resetting the connections of {}, {reason}", name(vs), *config.endpoint);
-            notes.push(note);
+            if self.resets_connections() {
+                let reason = if before.is_parked() {
+                    "which is still down"
+                } else {
+                    "because nothing else can move only its sticky clients"
+                };
+                notes.push(format!(
+                    "{}: resetting the connections of {}, {reason}",
+                    name(vs),
+                    *config.endpoint
+                ));
+            }
 
-            // A backup may keep receiving entries for the server, so it returns only once.
-            let returns = is_flushed
-                && self.options.parks_idle_servers
-                && *config.weight == 0
-                && before != GracePeriod::Parked { was_reset: true };
-            let period = if returns { GracePeriod::ResettingSince(now) } else { GracePeriod::Over };
+            let mut period = GracePeriod::Over;
+            if may_park(vs, config, &self.options, &self.drains) {
+                let persistence =
+                    Duration::from_secs(vs.persistence.map_or(0, |timeout| u64::from(*timeout)));
+                period = before.after_removal(removal, persistence, now);
+            }
             self.services.edit_server(id).set_grace_period(period);
         }
         notes

@@ -4,6 +4,7 @@ use lvs_protocol::tcpcheck::Drained;
 
 use super::*;
 use crate::drain::drain_list::DrainList;
+use crate::sysctls::demand::Removal;
 
 const IDLE: &[u32] = &[0, 10, 10];
 const REMOVED: &[u32] = &[10, 10];
@@ -11,6 +12,10 @@ const STICKY: &str = "persistence_timeout 60";
 
 fn reset_after(seconds: u64) -> Options {
     Options { reset_after: Some(Duration::from_secs(seconds)), keeps_last_server: true, ..Options::default() }
+}
+
+fn removal(flushes: bool) -> Removal {
+    Removal { flushes, lifetime: Duration::from_secs(100) }
 }
 
 /// Returns a director whose first server has just failed.
@@ -103,7 +108,7 @@ fn sticky_server_leaves_early_if_its_clients_cannot_be_moved() {
     let failed = director.monitor.unhealthy_servers().failed;
     assert_eq!(failed.len(), 1);
 
-    director.monitor.end_grace_periods(&failed, true, director.now);
+    director.monitor.end_grace_periods(&failed, removal(true), director.now);
     assert_eq!(weights_after(&mut director, 1), REMOVED);
     assert!(director.monitor.unhealthy_servers().failed.is_empty());
 
@@ -112,22 +117,40 @@ fn sticky_server_leaves_early_if_its_clients_cannot_be_moved() {
 }
 
 #[test]
-fn server_with_its_own_weight_0_stays_listed_and_returns_once_after_a_reset() {
-    let text = three_servers("").replacen("weight 10", "weight 0", 1);
-    for is_flushed in [true, false] {
-        let options = Options { parks_idle_servers: true, ..reset_after(30) };
+fn server_with_its_own_weight_0_stays_listed_and_returns_once_its_clients_are_gone() {
+    for (lines, time) in [("", Some(30)), ("", Some(0)), ("", None), ("protocol UDP", Some(30))] {
+        let text = three_servers(lines).replacen("weight 10", "weight 0", 1);
+        let reset_after = time.map(Duration::from_secs);
+        let options = Options { parks_idle_servers: true, reset_after, ..self::reset_after(0) };
         let mut director = Director::start(&text, options, Mode::Alone);
         director.play(refusal(), None);
-        assert_eq!(weights_after(&mut director, 60), IDLE);
+        assert_eq!(weights_after(&mut director, 60), IDLE, "{lines}, {time:?}");
 
         let parked = director.monitor.unhealthy_servers().parked;
-        for returns in [is_flushed, false] {
-            director.monitor.end_grace_periods(&parked, is_flushed, director.now);
-            assert_eq!(weights_after(&mut director, 2), REMOVED);
-            assert_eq!(weights_after(&mut director, 1), if returns { IDLE } else { REMOVED });
+        for (flushes, absence) in [(true, 0), (false, 99)] {
+            director.monitor.end_grace_periods(&parked, removal(flushes), director.now);
+            director.write_changes();
+            assert_eq!(weights_after(&mut director, absence), REMOVED);
+            assert_eq!(weights_after(&mut director, 1), IDLE);
         }
         assert_eq!(director.monitor.deadline(), None);
     }
+}
+
+#[test]
+fn parked_server_returns_with_its_first_pass() {
+    let text = three_servers("").replacen("weight 10", "weight 0", 1);
+    let options = Options { parks_idle_servers: true, rise: 3, ..reset_after(0) };
+    let mut director = Director::start(&text, options, Mode::Alone);
+    director.play(refusal(), None);
+    let parked = director.monitor.unhealthy_servers().parked;
+    director.monitor.end_grace_periods(&parked, removal(false), director.now);
+    assert_eq!(weights_after(&mut director, 1), REMOVED);
+
+    director.play(Step::Outcome(0, Outcome::pass(Duration::ZERO)), None);
+
+    assert_eq!(director.weights(), IDLE);
+    assert!(director.monitor.unhealthy_servers().parked.is_empty());
 }
 
 #[test]
