@@ -1,6 +1,6 @@
 //! The running table beside the services of other programs.
 
-use lab::SECONDS;
+use lab::{SECONDS, pause};
 
 use crate::site::{FILE, Site, WEB, web};
 
@@ -109,14 +109,24 @@ fn failure_in_one_service_undoes_no_outside_edit_in_another() {
 
 #[test]
 fn restart_undoes_no_outside_edit() {
-    let site = Site::new(&web(&[(1, 1), (2, 1), (3, 1)]));
-    let daemon = site.watch("--resync 1h");
+    for source in ["--rules", "--ipvs --config"] {
+        let site = Site::new(&web(&[(1, 1), (2, 1), (3, 1)]));
+        let watch = || {
+            let daemon =
+                site.director.spawn(&format!("tcpcheck watch {source} {FILE} --interval 1 --resync 1h"));
+            daemon.wait_for_line("watching", 10 * SECONDS);
+            daemon
+        };
 
-    site.director.ok(&format!("ipvsadm -d {WEB} -r 10.0.0.1"));
-    site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.2 -g -w 0"));
-    daemon.stop(5 * SECONDS);
-    let _daemon = site.watch("");
+        let daemon = watch();
+        site.director.ok(&format!("ipvsadm -d {WEB} -r 10.0.0.1"));
+        site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.2 -g -w 0"));
+        site.director.ok(&format!("ipvsadm -a {WEB} -r 10.0.0.4 -g"));
+        daemon.stop(5 * SECONDS);
+        let _daemon = watch();
 
-    assert_eq!(site.saved(), web(&[(2, 0), (3, 1)]));
-    assert_eq!(site.weights(), [(2, 0), (3, 1)]);
+        // A server that counts as down would return with its first check.
+        pause(5 * SECONDS);
+        assert_eq!(site.weights(), [(2, 0), (3, 1), (4, 1)], "{source}");
+    }
 }

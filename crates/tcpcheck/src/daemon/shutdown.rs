@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 use lvs_core::conf::model::FlushOnStop;
 use lvs_core::ipvs::table::Table;
 use lvs_core::sys::clock;
+use lvs_core::time::Time;
 
 use super::Daemon;
-use crate::monitor::SavedState;
+use crate::monitor::{MonitoredService, SavedState};
+use crate::table::backup_only::host_allows_dual_role;
 use crate::table::state_file::{self, HostChanges};
 use crate::table::{HostState, WantedTable};
 
@@ -50,5 +52,30 @@ impl Daemon {
             self.publish_nothing_served(clock::now());
         }
         self.notify.finish();
+    }
+
+    /// Stores the edits of other programs that no resync has seen, because the next daemon would undo them. Unlike a
+    /// resync, it leaves the kernel's table as it is.
+    fn store_outside_edits(&mut self, now: Time) {
+        let Some(kernel) = &mut self.table else { return };
+        let access = self.rules.as_mut().and_then(|rules| rules.try_lock(now).ok());
+        let edits = kernel.outside_edits(self.monitor.services().iter().flat_map(MonitoredService::keys));
+        if edits.is_empty() {
+            return;
+        }
+
+        match (&mut self.rules, access) {
+            (Some(rules), Some(access)) => {
+                let may_be_handover = host_allows_dual_role(self.monitor.config());
+                rules.adopt_outside_edits(&edits, kernel.contents(), may_be_handover);
+                rules.finish_resync(&access, now);
+            }
+            // The edits may be those of the ipvsctl that holds the lock.
+            (Some(_), None) => {}
+            (None, _) => {
+                self.adopt_manual_edits(&edits);
+                self.save_state(now);
+            }
+        }
     }
 }

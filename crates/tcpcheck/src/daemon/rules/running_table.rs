@@ -10,7 +10,6 @@ use lvs_protocol::running_table::Access;
 use crate::daemon::Daemon;
 use crate::daemon::reload::{ReloadInput, prepare};
 use crate::log_lines::{LogLines, log_all};
-use crate::monitor::MonitoredService;
 use crate::rules::{HostServices, Rules, RulesReload};
 use crate::table::KernelTable;
 use crate::table::backup_only::host_allows_dual_role;
@@ -109,23 +108,6 @@ impl Daemon {
             kernel.reread_services(edits.iter().filter_map(Op::service).copied().collect());
         }
         self.apply_edited_table(parsed, now);
-    }
-
-    /// Enters the edits of other programs into the running table at a stop, because the next daemon would undo them.
-    /// Unlike a resync, it leaves the kernel's table as it is.
-    pub(in crate::daemon) fn store_outside_edits(&mut self, now: Time) {
-        let (Some(rules), Some(kernel)) = (&mut self.rules, &mut self.table) else { return };
-        let Ok(access) = rules.try_lock(now) else { return };
-
-        let edits = kernel.outside_edits(self.monitor.services().iter().flat_map(MonitoredService::keys));
-        if !edits.is_empty() {
-            rules.adopt_outside_edits(
-                &edits,
-                kernel.contents(),
-                host_allows_dual_role(self.monitor.config()),
-            );
-            rules.finish_resync(&access, now);
-        }
     }
 
     /// Enters the edits that a resync found into the running table. Returns `want` with them, so that they are not reverted.
