@@ -253,6 +253,7 @@ impl Handover {
             self.quiescer.deadline(),
             self.daemons.switch_at,
             self.resync.deadline,
+            self.comparison.deadline(),
         ])
     }
 
@@ -273,6 +274,7 @@ impl Handover {
         }
         self.step(Input::Tick, instances, network, now);
         self.driver.tick(now);
+        self.comparison.tick(instances, now);
         self.daemons.tick(instances, !self.machine.receiver.is_idle(), now);
         self.quiescer.tick(now);
         if self.resync.deadline.is_some_and(|due| due <= now) {

@@ -17,7 +17,7 @@ pub(super) const SILENCE_TIMEOUT: Duration = Duration::from_secs(7);
 /// A silent director is listed for this long. It may have been replaced by one with another address.
 const RETENTION: Duration = Duration::from_secs(600);
 /// Limits the memory that forged messages can use.
-const MAX_DIRECTORS: usize = 16;
+pub(super) const MAX_DIRECTORS: usize = 16;
 
 /// Why a director cannot be compared with this one.
 #[derive(Clone, Copy, Debug, thiserror::Error)]

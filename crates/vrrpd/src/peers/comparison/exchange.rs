@@ -63,7 +63,7 @@ impl Comparison {
         }
         if let Some(relay) = &mut self.relay {
             let live = self.directors.iter().flat_map(|directors| directors.live(now)).collect();
-            relay.review(instances, live, sync_daemon, host);
+            relay.review(instances, live, sync_daemon, host, now);
         }
 
         let Some(address) = self.address else { return };
@@ -103,10 +103,20 @@ impl Comparison {
             }
         });
 
-        let Some(relay) = &mut self.relay else { return };
-        let is_connected = relay.forward_to_directors(&mut self.sockets, instances, self.address, now);
-        if !is_connected {
+        if self.relay.as_mut().is_some_and(|relay| !relay.receive_from_tcpcheck(now)) {
             self.relay = None;
+        }
+    }
+
+    /// Returns when [`Self::tick`] is due.
+    pub(in crate::peers) fn deadline(&self) -> Option<Time> {
+        self.relay.as_ref()?.deadline()
+    }
+
+    /// Sends the messages with drains that are due.
+    pub(in crate::peers) fn tick(&mut self, instances: &[Instance], now: Time) {
+        if let Some(relay) = &mut self.relay {
+            relay.forward_to_directors(&mut self.sockets, instances, self.address, now);
         }
     }
 

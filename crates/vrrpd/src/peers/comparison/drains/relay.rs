@@ -1,4 +1,4 @@
-//! Forwards entries between the local tcpcheck and the other directors, without keeping any.
+//! Forwards entries between the local tcpcheck and the other directors, without storing any.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -10,10 +10,12 @@ use lvs_core::time::Time;
 use lvs_protocol::shared_drains::{DrainEntry, DrainPeer, FromTcpcheck, FromVrrpd, Link, Review};
 
 use super::authentication::{check_ttl, open, seal};
+use super::carriers::{self, Candidate};
 use super::message::DrainMessage;
+use super::outbox::Outbox;
 use crate::host::snapshot::HostSnapshot;
 use crate::instance::{Instance, OwnerId};
-use crate::peers::comparison::directors::SILENCE_TIMEOUT;
+use crate::peers::comparison::directors::{MAX_DIRECTORS, SILENCE_TIMEOUT};
 use crate::peers::comparison::sockets::{Path, Sockets};
 use crate::peers::datagram::Datagram;
 use crate::peers::sync_target::SyncTarget;
@@ -33,6 +35,12 @@ struct Route {
 pub(in crate::peers::comparison) struct Relay {
     tcpcheck: Link,
     routes: BTreeMap<OwnerId, Route>,
+    /// The instance and the time of each director's latest message.
+    senders: BTreeMap<IpAddr, (OwnerId, Time)>,
+    outbox: Outbox,
+    /// How many introductions have been sent, and whether the next one is due.
+    introductions: usize,
+    must_introduce: bool,
     /// tcpcheck's latest view of the other directors, with its time of arrival.
     peers: Option<(Vec<DrainPeer>, Time)>,
     /// What tcpcheck was told last.
@@ -48,6 +56,10 @@ impl Relay {
         Some(Self {
             tcpcheck,
             routes: BTreeMap::new(),
+            senders: BTreeMap::new(),
+            outbox: Outbox::default(),
+            introductions: 0,
+            must_introduce: false,
             peers: None,
             review: Review::default(),
             reject_log: RateLimiter::default(),
@@ -61,7 +73,11 @@ impl Relay {
         directors: Vec<IpAddr>,
         sync_daemon: Option<&SyncDaemon>,
         host: &HostSnapshot,
+        now: Time,
     ) {
+        self.senders.retain(|_, (_, received)| now.since(*received) < SILENCE_TIMEOUT);
+        self.must_introduce = true;
+
         let mut old_routes = std::mem::take(&mut self.routes);
         for instance in instances.iter().filter(|instance| !instance.retired) {
             let spec = &instance.spec;
@@ -122,7 +138,12 @@ impl Relay {
             });
 
             match verdict {
-                Ok(()) => return self.tcpcheck.send(&FromVrrpd::Entries(director, message.entries.clone())),
+                Ok(()) => {
+                    if self.senders.len() < MAX_DIRECTORS || self.senders.contains_key(&director) {
+                        self.senders.insert(director, (*id, now));
+                    }
+                    return self.tcpcheck.send(&FromVrrpd::Entries(director, message.entries.clone()));
+                }
                 Err(why) if self.reject_log.pass(now).is_some() => {
                     log::warn!(
                         "{}: ignoring a message with drains from {}: {why}",
@@ -136,47 +157,85 @@ impl Relay {
     }
 
     /// Handles a batch of tcpcheck's messages. Returns false once it has closed the connection.
+    pub(in crate::peers::comparison) fn receive_from_tcpcheck(&mut self, now: Time) -> bool {
+        let Some(messages) = self.tcpcheck.receive() else { return false };
+        for message in messages {
+            match message {
+                FromTcpcheck::Peers(peers) => self.peers = Some((peers, now)),
+                FromTcpcheck::Entries(entries) => self.outbox.push(entries),
+            }
+        }
+        true
+    }
+
+    /// Returns when [`Self::forward_to_directors`] has something to send.
+    pub(in crate::peers::comparison) fn deadline(&self) -> Option<Time> {
+        self.outbox.deadline()
+    }
+
+    /// Sends those of tcpcheck's messages that are due. Without an address, it drops them.
     pub(in crate::peers::comparison) fn forward_to_directors(
         &mut self,
         sockets: &mut Sockets,
         instances: &[Instance],
         own_address: Option<IpAddr>,
         now: Time,
-    ) -> bool {
-        let Some(messages) = self.tcpcheck.receive() else { return false };
-        for message in messages {
-            match (message, own_address) {
-                (FromTcpcheck::Peers(peers), _) => self.peers = Some((peers, now)),
-                (FromTcpcheck::Entries(entries), Some(address)) => {
-                    self.send(&entries, address, sockets, instances);
-                }
-                (FromTcpcheck::Entries(_), None) => {}
+    ) {
+        let messages = self.outbox.take_due(now);
+        let Some(address) = own_address.filter(|_| !messages.is_empty()) else { return };
+        let usable: Vec<&Instance> = instances
+            .iter()
+            .filter(|instance| instance.source.is_some() && self.routes.contains_key(&instance.id))
+            .collect();
+
+        let chosen = self.choose_carriers(&usable);
+        for entries in &messages {
+            for (index, path) in &chosen {
+                self.send(entries, address, usable[*index], path, sockets);
             }
         }
-        true
+
+        // Two backups may have only some instances in common. An empty message on each in turn lets them find one.
+        if std::mem::take(&mut self.must_introduce) && !usable.is_empty() {
+            self.introductions += 1;
+            let index = self.introductions % usable.len();
+            for path in self.routes[&usable[index].id].paths.clone() {
+                if !chosen.contains(&(index, path.clone())) {
+                    self.send(&[], address, usable[index], &path, sockets);
+                }
+            }
+        }
+    }
+
+    fn choose_carriers(&self, instances: &[&Instance]) -> Vec<(usize, Path)> {
+        let mut candidates = Vec::new();
+        for instance in instances {
+            let senders = self.senders.iter().filter(|(_, (id, _))| *id == instance.id);
+            candidates.push(Candidate {
+                paths: &self.routes[&instance.id].paths,
+                master: instance.router.master(),
+                senders: senders.map(|(address, _)| *address).collect(),
+            });
+        }
+        carriers::choose(&candidates).into_iter().map(|(index, path)| (index, path.clone())).collect()
     }
 
     fn send(
         &mut self,
         entries: &[DrainEntry],
         address: IpAddr,
+        Instance { id, spec, .. }: &Instance,
+        path: &Path,
         sockets: &mut Sockets,
-        instances: &[Instance],
     ) {
-        for Instance { id, spec, .. } in instances {
-            let Some(route) = self.routes.get_mut(id) else { continue };
-            let datagram =
-                seal(&DrainMessage::new(address, spec, entries), spec, &mut route.auth, Clocks::now());
+        let Some(route) = self.routes.get_mut(id).filter(|route| !route.failed.contains(path)) else {
+            return;
+        };
+        let datagram = seal(&DrainMessage::new(address, spec, entries), spec, &mut route.auth, Clocks::now());
 
-            for path in &route.paths {
-                if route.failed.contains(path) {
-                    continue;
-                }
-                if let Err(e) = sockets.send_like_advert(path, spec.unicast_ttl, &datagram) {
-                    log::debug!("{}: cannot send the drains to the other directors: {e}", spec.name);
-                    route.failed.push(path.clone());
-                }
-            }
+        if let Err(e) = sockets.send_like_advert(path, spec.unicast_ttl, &datagram) {
+            log::debug!("{}: cannot send the drains to the other directors: {e}", spec.name);
+            route.failed.push(path.clone());
         }
     }
 }
