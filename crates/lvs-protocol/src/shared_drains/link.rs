@@ -2,6 +2,7 @@
 //!
 //! Neither side ever blocks. Every message is repeated, so one that does not fit into the queue is dropped.
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::net::IpAddr;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
@@ -41,6 +42,12 @@ pub struct Review {
     pub directors: Vec<IpAddr>,
     /// True if this host is not the master of every instance.
     pub is_backup: bool,
+    /// True if it is the master of any instance. An older vrrpd does not report this.
+    #[serde(default)]
+    pub is_master: bool,
+    /// The source addresses of the other masters' advertisements. An older vrrpd does not report them.
+    #[serde(default)]
+    pub masters: Option<BTreeSet<IpAddr>>,
 }
 
 /// A message to vrrpd.

@@ -92,14 +92,14 @@ impl Relay {
             self.routes.insert(instance.id, Route { paths, failed: Vec::new(), auth });
         }
 
-        self.review = Review { directors, is_backup: is_backup(instances) };
+        self.review = review_of(instances, directors);
         self.tcpcheck.send(&FromVrrpd::Review(self.review.clone()));
     }
 
-    /// Tells tcpcheck of a new role before the next review, because the role decides whether it may evacuate.
+    /// Tells tcpcheck of a new role before the next review, because the role decides what an evacuation shares.
     pub(in crate::peers::comparison) fn update_role(&mut self, instances: &[Instance]) {
-        if self.review.is_backup != is_backup(instances) {
-            self.review.is_backup = !self.review.is_backup;
+        if (self.review.is_backup, self.review.is_master) != roles(instances) {
+            self.review = review_of(instances, std::mem::take(&mut self.review.directors));
             self.tcpcheck.send(&FromVrrpd::Review(self.review.clone()));
         }
     }
@@ -240,6 +240,16 @@ impl Relay {
     }
 }
 
-fn is_backup(instances: &[Instance]) -> bool {
-    instances.iter().any(|instance| !instance.retired && !instance.router.holds_vips())
+fn review_of(instances: &[Instance], directors: Vec<IpAddr>) -> Review {
+    let (is_backup, is_master) = roles(instances);
+    let active = instances.iter().filter(|instance| !instance.retired);
+    let masters = active.filter_map(|instance| instance.router.master()).collect();
+    Review { directors, is_backup, is_master, masters: Some(masters) }
+}
+
+/// Returns whether any instance lacks its VIPs, and whether any holds them.
+fn roles(instances: &[Instance]) -> (bool, bool) {
+    let any =
+        |holds| instances.iter().any(|instance| !instance.retired && instance.router.holds_vips() == holds);
+    (any(false), any(true))
 }
