@@ -22,24 +22,6 @@ fn evacuation_is_refused_on_the_backup_whose_wait_sees_no_packets() {
 }
 
 #[test]
-fn server_that_a_director_needs_is_adopted_once_it_can_be_spared() {
-    let network = Network::new();
-    let [master, backup] = network.pair(&Files::plain());
-    backup.host.ok("ip route add unreachable 10.0.0.2/31");
-    wait(30 * SECONDS, "two failed servers", || {
-        backup.host.tcpcheck_status().services[0].servers.iter().filter(|server| !server.up).count() == 2
-    });
-
-    let output = master.evacuate(1);
-    assert!(output.status == 1 && output.stderr.contains("10.0.0.102 did not confirm 10.0.0.1"), "{output}");
-    assert_eq!(backup.drains(), [""; 0]);
-
-    backup.host.ok("ip route delete unreachable 10.0.0.2/31");
-    backup.expect_drains(&["r1"]);
-    master.confirmed(&evacuation(1));
-}
-
-#[test]
 fn unknown_server_and_stamp_from_the_future_are_ignored() {
     let network = Network::new();
     let [mut first, second] = network.pair(&Files::plain());

@@ -17,8 +17,8 @@ use crate::control::drain_request::DrainRequest;
 use crate::daemon::{Daemon, RELAYS};
 use crate::drain::drain_list::{DrainList, selections};
 use crate::drain::shared::directors::Directors;
-use crate::drain::shared::merge;
 use crate::drain::shared::relays::Relays;
+use crate::drain::shared::{capacity, merge};
 
 /// What the daemon keeps while it shares its drains.
 pub(in crate::daemon) struct Sharing {
@@ -128,9 +128,7 @@ impl Daemon {
         });
 
         let is_new = sharing.directors.record(director, &entries, now);
-        let can_spare = |server, drains: &DrainList| {
-            !monitor.services_with(server).any(|index| monitor.takes_needed_capacity(index, drains))
-        };
+        let can_spare = |server, drains: &DrainList| capacity::can_spare(monitor, server, drains);
         let Some(merged) = merge::merge(own, &entries, can_spare) else { return is_new };
 
         let mut changed = Vec::new();
