@@ -12,6 +12,7 @@ use socket2::Type;
 
 pub(crate) const VIP: &str = "10.0.0.100";
 pub(crate) const ROUTER: &str = "--interface ens192 --vrid 51 --vip 10.0.0.100 --sync-connections";
+pub(crate) const TEMPLATE_SYSCTL: &str = "/proc/sys/net/ipv4/vs/expire_quiescent_template";
 pub(crate) const CONF: &str = "/etc/lvs/vrrp.conf";
 /// The clients are outside the servers' subnet, so that NAT works too.
 const CLIENTS: [&str; 6] = ["10.9.0.1", "10.9.0.2", "10.9.0.3", "10.9.0.4", "10.9.0.5", "10.9.0.6"];
@@ -113,6 +114,15 @@ impl Director {
         servers
             .map(|server| server.address.replace("10.0.0.", "r").replace(":80", "").replace(":0", ""))
             .collect()
+    }
+
+    pub(crate) fn count_down(&self) -> usize {
+        self.host.tcpcheck_status().services[0].servers.iter().filter(|server| !server.up).count()
+    }
+
+    /// Returns true if the kernel's table has r1.
+    pub(crate) fn lists_first_server(&self) -> bool {
+        self.host.read("/proc/net/ip_vs").contains("0A000001:0050")
     }
 
     #[track_caller]

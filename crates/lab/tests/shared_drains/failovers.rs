@@ -3,9 +3,7 @@
 use lab::fixtures::units;
 use lab::{SECONDS, pause, wait};
 
-use crate::cluster::{Director, Files, Network, ROUTER, evacuation};
-
-const TEMPLATE_SYSCTL: &str = "/proc/sys/net/ipv4/vs/expire_quiescent_template";
+use crate::cluster::{Director, Files, Network, ROUTER, TEMPLATE_SYSCTL, evacuation};
 
 #[test]
 fn evacuation_outlasts_the_loss_of_each_director_in_turn() {
@@ -129,6 +127,8 @@ fn roll_that_dies_with_its_director_is_finished_on_the_other() {
     first.host.power_off();
     second.wait_for_vip();
     network.expect_servers(&["r2", "r3"]);
+    wait(90 * SECONDS, "the end of the sysctl", || second.host.read(TEMPLATE_SYSCTL) == "0\n");
+    assert!(!second.lists_first_server());
 
     let output = second.host.run_for("tcpcheck roll --settle 1s 10.0.0.2 10.0.0.1 -- true", 120 * SECONDS);
     assert!(

@@ -5,15 +5,15 @@ use std::path::PathBuf;
 use lab::fixtures::units;
 use lab::{SECONDS, pause, wait};
 
-use crate::cluster::{Director, Files, Network, evacuation};
+use crate::cluster::{Director, Files, Network, VIP, evacuation, instance};
 
 #[test]
-fn evacuation_is_refused_on_the_backup_whose_wait_sees_no_packets() {
+fn evacuation_is_refused_on_the_backup_if_the_master_begins_none() {
     let network = Network::new();
     let [master, backup] = network.pair(&Files::plain());
 
     let output = backup.evacuate(1);
-    assert!(output.status == 1 && output.stderr.contains("does not have the VIP 10.0.0.100"), "{output}");
+    assert!(output.status == 1 && output.stderr.contains("evacuate on the master"), "{output}");
     assert_eq!([master.drains(), backup.drains()], [[""; 0]; 2]);
 
     let output = backup.confirmed("tcpcheck drain 10.0.0.1 --wait 5s");
@@ -22,15 +22,95 @@ fn evacuation_is_refused_on_the_backup_whose_wait_sees_no_packets() {
 }
 
 #[test]
-fn unknown_server_and_stamp_from_the_future_are_ignored() {
+fn drain_is_adopted_whatever_the_checks_of_that_director_say() {
+    let network = Network::new();
+    let [master, backup] = network.pair(&Files::plain());
+    backup.host.ok("ip route add unreachable 10.0.0.2/31");
+    wait(30 * SECONDS, "two failed servers", || backup.count_down() == 2);
+
+    master.confirmed(&evacuation(1));
+
+    assert_eq!(backup.drains(), ["r1"]);
+}
+
+#[test]
+fn declined_drain_of_the_last_server_stays_declined_while_that_server_is_down() {
+    let network = Network::new();
+    let [master, backup] = network.pair(&Files::plain());
+    backup.confirmed("tcpcheck drain 10.0.0.1 10.0.0.2");
+    assert!(backup.host.run("tcpcheck drain 10.0.0.3").stderr.contains("did not confirm 10.0.0.3"));
+
+    master.host.ok("ip route add unreachable 10.0.0.0/30");
+    wait(30 * SECONDS, "the failed servers", || master.count_down() == 3);
+    pause(5 * SECONDS);
+
+    assert_eq!(master.drains(), ["r1", "r2"]);
+}
+
+#[test]
+fn wait_for_the_last_server_fails_until_the_drain_is_repeated_on_the_other_director() {
+    const DRAIN: &str = "tcpcheck drain 10.0.0.1 10.0.0.2 10.0.0.3 --wait 1m";
+    let network = Network::new();
+    let [first, second] = network.pair(&Files::plain());
+
+    let output = first.host.run(DRAIN);
+    assert!(output.status == 1 && output.stderr.contains("10.0.0.102 did not confirm 10.0.0.3"), "{output}");
+
+    second.confirmed(DRAIN);
+    first.confirmed(DRAIN);
+    assert_eq!([first.drains(), second.drains()], [["r1", "r2", "r3"]; 2]);
+}
+
+#[test]
+fn director_that_has_just_died_is_not_said_to_decline() {
+    let network = Network::new();
+    let [master, backup] = network.pair(&Files::plain());
+    backup.host.power_off();
+
+    let output = master.host.run_for("tcpcheck drain 10.0.0.1 --wait 1m", 30 * SECONDS);
+
+    assert!(output.status == 0 && output.stderr.contains("no other director responds"), "{output}");
+}
+
+#[test]
+fn master_whose_messages_are_blocked_is_named() {
+    let network = Network::new();
+    let with_port = |port| {
+        let globals = format!("global_defs {{\nlvs_sync_daemon ens192 V51 port {port}\n}}\n");
+        Files::plain().with_conf(globals + &instance(51, VIP, "nopreempt"))
+    };
+    let [_master, backup] = network.pair_of([&with_port(8848), &with_port(8849)]);
+    backup.wait_for_status("none arrive");
+
+    let output = backup.host.run("tcpcheck drain 10.0.0.1 --wait 1m");
+
+    let cause = "10.0.0.101 did not confirm: only its advertisements arrive";
+    assert!(output.status == 1 && output.stderr.contains(cause), "{output}");
+}
+
+#[test]
+fn wait_fails_if_vrrpd_cannot_use_the_socket() {
+    let network = Network::new();
+    let [mut master, _backup] = network.pair(&Files::plain());
+    master.daemons[1].stop(10 * SECONDS);
+    master.host.sh("chown 65534 /run/lvs/*.relay");
+    master.daemons[1] = units::start(&master.host, "vrrpd");
+    master.wait_for_status("10.0.0.102: equal");
+
+    let output = master.host.run("tcpcheck drain 10.0.0.1 --wait 1m");
+
+    assert!(output.status == 1 && output.stderr.contains("both daemons need the same user"), "{output}");
+}
+
+#[test]
+fn unknown_server_is_confirmed_but_not_adopted_and_a_wrong_clock_loses_no_command() {
     let network = Network::new();
     let [mut first, second] = network.pair(&Files::plain());
     let saved = |director: &Director| director.host.sh("cat /run/lvs/tcpcheck-*.json").stdout;
     first.host.ok("ipvsctl -a -t 10.0.0.100:80 -r 10.0.0.4 -g");
-    for command in ["drain", "resume"] {
-        let output = first.host.run(&format!("tcpcheck {command} 10.0.0.4"));
-        assert!(output.status == 0 && output.stderr.contains("did not confirm 10.0.0.4"), "{output}");
-    }
+    first.confirmed("tcpcheck drain 10.0.0.4 --wait 5s");
+    assert!(!saved(&second).contains("10.0.0.4"));
+    first.confirmed("tcpcheck resume 10.0.0.4");
     assert!(saved(&first).contains(r#""10.0.0.4":"#) && !saved(&second).contains("10.0.0.4"));
     first.host.ok("ipvsctl -d -t 10.0.0.100:80 -r 10.0.0.4");
     wait(10 * SECONDS, "the resume to be forgotten", || !saved(&first).contains("drain_stamps"));
@@ -39,9 +119,9 @@ fn unknown_server_and_stamp_from_the_future_are_ignored() {
     let future = r#"s/"drained":""/"drained":"10.0.0.1","drain_stamps":{"10.0.0.1":9000000000000}/"#;
     first.host.sh(&format!("sed -i '{future}' /run/lvs/tcpcheck-*.json"));
     first.daemons[0] = units::start(&first.host, "tcpcheck");
-    second.daemons[0].wait_for_line("more than a day in the future", 10 * SECONDS);
-    assert_eq!((first.drains().len(), second.drains().len()), (1, 0));
-    first.confirmed("tcpcheck drain 10.0.0.1");
+    second.expect_drains(&["r1"]);
+    second.confirmed("tcpcheck resume 10.0.0.1");
+    first.confirmed(&evacuation(1));
 }
 
 #[test]
@@ -92,6 +172,9 @@ fn director_without_the_option_is_named_in_both_roles_and_stays_as_it_is() {
     };
 
     expect_warning(&evacuation(1), 1);
+    old.host.ok("tcpcheck drain 10.0.0.1");
+    expect_warning("tcpcheck drain 10.0.0.1 --wait 5s", 0);
+    old.host.ok("tcpcheck resume 10.0.0.1");
     expect_warning("tcpcheck resume 10.0.0.1", 0);
     expect_warning("tcpcheck roll --settle 0 10.0.0.1 -- true", 0);
     new.host.ok("vrrpd release --require-successor");
@@ -113,5 +196,5 @@ fn command_says_so_if_no_vrrpd_relays() {
 
     let output = director.host.run("tcpcheck drain 10.0.0.1");
 
-    assert!(output.status == 0 && output.stderr.contains("no vrrpd of this release runs here"), "{output}");
+    assert!(output.status == 0 && output.stderr.contains("no vrrpd runs here"), "{output}");
 }

@@ -40,7 +40,7 @@ fn nat_server_stays_out_after_a_failover() {
 }
 
 #[test]
-fn with_several_masters_an_evacuation_needs_the_director_that_sees_all_its_clients() {
+fn with_several_masters_only_the_director_that_sees_all_clients_shares_its_evacuation() {
     let network = Network::new();
     let rules = "-A -t 10.0.0.99:80 -s rr\n-a -t 10.0.0.99:80 -r 10.0.0.2\n-a -t 10.0.0.99:80 -r 10.0.0.4\n\
                  -A -f 7 -s rr\n-a -f 7 -r 10.0.0.3\n-a -f 7 -r 10.0.0.4\n";
@@ -57,17 +57,18 @@ fn with_several_masters_an_evacuation_needs_the_director_that_sees_all_its_clien
 
     first.confirmed(&evacuation(1));
     second.confirmed("tcpcheck resume 10.0.0.1");
-    for (server, reason) in [(2, "does not have the VIP 10.0.0.99"), (3, "not master of every VRRP instance")]
-    {
+    // The second server has both VIPs, and the third a firewall mark.
+    for server in [2, 3] {
         let output = first.evacuate(server);
-        assert!(output.status == 1 && output.stderr.contains(reason), "{output}");
+        assert!(output.status == 0 && output.stderr.contains("evacuate it on 10.0.0.102 too"), "{output}");
     }
-    assert_eq!([first.drains(), second.drains()], [[""; 0]; 2]);
+    assert_eq!(second.host.tcpcheck_status().evacuated, [""; 0]);
 
     second.host.ok("vrrpd release --require-successor");
     for server in [2, 3] {
         first.confirmed(&evacuation(server));
     }
+    assert_eq!(second.host.tcpcheck_status().evacuated, ["10.0.0.2", "10.0.0.3"]);
 }
 
 #[test]

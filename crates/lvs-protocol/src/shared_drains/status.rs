@@ -1,5 +1,6 @@
 //! What tcpcheck knows about the drains of the other directors.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
@@ -46,8 +47,20 @@ pub struct Confirmations {
     pub is_starting: bool,
     /// True if this host is not the master of every VRRP instance.
     pub is_backup: bool,
+    /// True if it is the master of any instance. An older daemon reports neither this nor the other optional fields.
+    #[serde(default)]
+    pub is_master: bool,
+    /// The source addresses of the other masters' advertisements, if vrrpd reports them.
+    #[serde(default)]
+    pub masters: Option<BTreeSet<IpAddr>>,
     /// The live directors.
     pub directors: Vec<Confirmation>,
+    /// The servers that this director has evacuated without sharing that, because it sees only some of their clients.
+    #[serde(default)]
+    pub evacuated_only_here: BTreeSet<Drained>,
+    /// The servers that another director has evacuated, and whose drain this one has declined.
+    #[serde(default)]
+    pub evacuated_only_there: BTreeSet<Drained>,
 }
 
 /// What one live director has confirmed.
@@ -57,4 +70,7 @@ pub struct Confirmation {
     pub address: IpAddr,
     /// The servers for which it lacks this director's entry, or `None` if it shares no drains.
     pub missing: Option<Vec<Drained>>,
+    /// True if its latest repetition has not arrived, so that it may have stopped.
+    #[serde(default)]
+    pub is_overdue: bool,
 }

@@ -51,6 +51,10 @@ pub enum Request {
     FinishEvacuation(Vec<Drained>),
     /// Removes drained servers from their firewall marks, in which they have UDP flows.
     LeaveMarks(Vec<Drained>),
+    /// Like `FinishEvacuation`, but the other directors keep their plain drain.
+    FinishOwnEvacuation(Vec<Drained>),
+    /// Like `LeaveMarks`, but the other directors keep their plain drain.
+    LeaveOwnMarks(Vec<Drained>),
     /// Ends the drains of these servers.
     Resume(Vec<Drained>),
     /// Returns the [`Confirmations`](crate::shared_drains::Confirmations) as JSON, or `null` without `--share-drains`.
@@ -141,6 +145,8 @@ impl Request {
             ("begin-evacuation", list) => Self::BeginEvacuation(servers(list)?),
             ("finish-evacuation", list) => Self::FinishEvacuation(servers(list)?),
             ("leave-marks", list) => Self::LeaveMarks(servers(list)?),
+            ("finish-own-evacuation", list) => Self::FinishOwnEvacuation(servers(list)?),
+            ("leave-own-marks", list) => Self::LeaveOwnMarks(servers(list)?),
             ("resume", list) => Self::Resume(servers(list)?),
             ("confirmations", "") => Self::Confirmations,
             ("checked", arguments) => {
@@ -186,6 +192,8 @@ impl fmt::Display for Request {
             Self::BeginEvacuation(servers) => write!(f, "begin-evacuation {}", list(servers)),
             Self::FinishEvacuation(servers) => write!(f, "finish-evacuation {}", list(servers)),
             Self::LeaveMarks(servers) => write!(f, "leave-marks {}", list(servers)),
+            Self::FinishOwnEvacuation(servers) => write!(f, "finish-own-evacuation {}", list(servers)),
+            Self::LeaveOwnMarks(servers) => write!(f, "leave-own-marks {}", list(servers)),
             Self::Resume(servers) => write!(f, "resume {}", list(servers)),
             Self::Confirmations => f.write_str("confirmations"),
             Self::Checked(server, age) => write!(f, "checked {server} {}", age.as_millis()),

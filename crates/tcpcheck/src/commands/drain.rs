@@ -18,10 +18,11 @@ use lvs_protocol::tcpcheck::{Client, ClientError, DrainMode, Drained, Request, R
 use super::client::{print_response, warn};
 use super::other_addresses::warn_of_other_addresses;
 use super::other_directors::{
-    find_missing_vip, report_confirmations, warn_of_different_drains, warn_of_unshared_drain,
+    find_missing_vip, report_confirmations, require_confirmations, warn_of_different_drains,
+    warn_of_unshared_drain,
 };
 use super::servers::{MAX_SERVERS_PER_REQUEST, ServersArgs, entries, wait_for_all};
-use super::{drain_wait, evacuate};
+use super::{confirmation, drain_wait, evacuate};
 use crate::sysctls::roll::restore_killed_evacuation;
 
 /// The arguments of `tcpcheck drain`.
@@ -82,7 +83,7 @@ pub(crate) fn resume(ResumeArgs { change: args, wait }: &ResumeArgs) -> anyhow::
 
 fn resume_now(daemon: &Client, args: &ServersArgs) -> anyhow::Result<()> {
     change(args, Request::Resume)?;
-    if !report_confirmations(daemon, &args.servers) {
+    if report_confirmations(daemon, &args.servers).is_none() {
         warn_of_different_drains();
     }
     Ok(())
@@ -91,6 +92,8 @@ fn resume_now(daemon: &Client, args: &ServersArgs) -> anyhow::Result<()> {
 /// Drains or resumes the servers, in one request if the daemon accepts that.
 fn change(args: &ServersArgs, request: impl Fn(Vec<Drained>) -> Request) -> anyhow::Result<()> {
     let (daemon, for_all) = (args.daemon.client()?, request(args.servers.clone()));
+    confirmation::discover(&daemon)?;
+
     let is_guarded = matches!(for_all, Request::Drain { require_quorum: true, .. });
     if args.servers.len() <= MAX_SERVERS_PER_REQUEST {
         match daemon.send(&for_all) {
@@ -134,7 +137,8 @@ fn warn_of_returning_clients(left: RemainingConnections) {
 /// Runs `tcpcheck drain`. With `--wait`, it waits until the servers have no connections.
 ///
 /// # Errors
-/// Fails if the daemon does not respond or does not know a server, or if connections remain after the wait.
+/// Fails if the daemon does not respond or does not know a server. A wait also fails if connections remain, or if
+/// another director has not confirmed a shared drain.
 pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
     if let (true, Some(timeout)) = (args.evacuate, args.wait) {
         return evacuate::run(&args.change, timeout).map(|()| 0);
@@ -143,7 +147,8 @@ pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
     let mode = if args.now { DrainMode::Now } else { DrainMode::Graceful };
     change(&args.change, |servers| Request::Drain { servers, mode, require_quorum: args.require_quorum })?;
     let (daemon, servers) = (args.change.daemon.client()?, &args.change.servers);
-    if !report_confirmations(&daemon, servers) {
+    let spread = report_confirmations(&daemon, servers);
+    if spread.is_none() {
         warn_of_unshared_drain(&daemon, servers);
     } else if let (Some(_), Some((_, vip))) = (args.wait, find_missing_vip(&daemon, servers)) {
         warn(&format!(
@@ -161,6 +166,11 @@ pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
     // Sticky clients can keep the wait from ending, whereas closed connections matter only if they outlast it.
     warn_of_returning_clients(RemainingConnections { inactive: 0, ..at_start });
     let left = drain_wait::wait(&daemon, servers, &entries(&args.change)?, timeout, args.skip_inactive)?;
+    // The command may have been repeated on that director meanwhile.
+    if spread.is_some_and(|spread| spread.has_unconfirmed_director()) {
+        require_confirmations(&confirmation::read(&daemon, servers)?.unwrap_or_default(), servers)?;
+    }
+
     if left.persistent > 0 {
         let clients = pluralize(usize::try_from(left.persistent).unwrap_or(usize::MAX), "client");
         print_error("tcpcheck", format_args!("persistence binds {clients} to it, who may still come back"));

@@ -11,6 +11,7 @@ mod evacuate;
 pub(crate) mod explain;
 pub(crate) mod genhash;
 pub(crate) mod hints;
+mod local_vrrpd;
 pub(crate) mod once;
 mod other_addresses;
 mod other_directors;

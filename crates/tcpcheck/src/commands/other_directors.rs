@@ -2,51 +2,49 @@
 
 use std::net::IpAddr;
 
+use anyhow::{Result, ensure};
 use lvs_core::sys::output::Results;
-use lvs_protocol::checksums::Part;
-use lvs_protocol::options_file::vrrpd_socket_name;
 use lvs_protocol::tcpcheck::{Client, Drained};
-use lvs_protocol::vrrpd::control_protocol::{self, Command, Response};
-use lvs_protocol::vrrpd::{Agreement, OtherDirector, run_dir};
 
 use super::client::warn;
-use super::confirmation;
+use super::confirmation::{self, Spread};
+use super::local_vrrpd::LocalVrrpd;
 use crate::scale_out::by_vip::LocalVips;
 
-/// Waits for the confirmations, and prints the result. Returns false if the daemon does not share its drains.
+/// Waits for the confirmations, and prints the result. Returns `None` if the daemon does not share its drains.
 ///
 /// The change is in effect on this director, so no failure is an error.
-pub(super) fn report_confirmations(daemon: &Client, servers: &[Drained]) -> bool {
-    let Ok(Some(spread)) = confirmation::wait(daemon, servers) else { return false };
+pub(super) fn report_confirmations(daemon: &Client, servers: &[Drained]) -> Option<Spread> {
+    let spread = confirmation::wait(daemon, servers).ok()??;
     if let Some(directors) = spread.confirmed_by() {
         Results::print(&format!("confirmed by {directors}\n"));
     }
     for gap in &spread.gaps {
         warn(&gap.to_string());
     }
-    true
+    Some(spread)
+}
+
+/// Fails if a director that may be alive could still give the servers new clients.
+pub(super) fn require_confirmations(spread: &Spread, servers: &[Drained]) -> Result<()> {
+    let list = servers.iter().map(Drained::to_string).collect::<Vec<_>>().join(" ");
+    ensure!(
+        !spread.has_unconfirmed_director(),
+        "another director could still send clients to {list}, so keep it running; repeat this command there"
+    );
+    Ok(())
 }
 
 /// Without `--share-drains`: names the directors that need the same command. Returns false if vrrpd compares with none.
 pub(super) fn warn_of_different_drains() -> bool {
-    let mut compared = read_directors().unwrap_or_default();
-    compared.retain(|director| director.state != Agreement::Unknown);
-
-    for director in compared.iter().filter(|director| director.differences.contains(&Part::Drains)) {
+    let vrrpd = LocalVrrpd::read().unwrap_or_default();
+    for director in vrrpd.compared().filter(|director| !vrrpd.has_same_drains(director.address)) {
         warn(&format!(
             "this affects no other director; now run it on {}, unless you just have",
             director.address
         ));
     }
-    !compared.is_empty()
-}
-
-fn read_directors() -> Option<Vec<OtherDirector>> {
-    let socket = run_dir::socket(run_dir::shared(), &vrrpd_socket_name()).ok()?;
-    match control_protocol::send(&socket, &Command::Status) {
-        Ok(Response::Status(report)) => report.directors,
-        _ => None,
-    }
+    vrrpd.compared().next().is_some()
 }
 
 /// Without `--share-drains`: warns if another director still sends clients to the drained servers.

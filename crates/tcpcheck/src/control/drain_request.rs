@@ -9,11 +9,21 @@ use crate::config::zero_weight::has_fallback;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::Monitor;
 
+/// What a request does to the shared entries of its servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SharedEffect {
+    Replace,
+    /// It replaces an entry, unless it only repeats that drain.
+    Repeat,
+    None,
+}
+
 /// A valid request to drain or resume servers.
 pub(crate) struct DrainRequest {
     pub servers: Vec<Drained>,
     /// The drain list after the request.
     pub drains: DrainList,
+    pub shared_effect: SharedEffect,
     /// `None` resumes the servers.
     mode: Option<DrainMode>,
     /// The servers whose resume changes nothing.
@@ -52,7 +62,8 @@ impl DrainRequest {
                 return Err(RequestError::NoQuorum(name(&monitor.config().virtual_servers[index])));
             }
         }
-        Ok(Self { servers, drains, mode, not_drained })
+        let shared_effect = if mode.is_some() { SharedEffect::Repeat } else { SharedEffect::Replace };
+        Ok(Self { servers, drains, shared_effect, mode, not_drained })
     }
 
     /// Validates the drain of a roll. It requires the quorum, except for a server that `--fail-open` keeps beside others.
@@ -66,6 +77,7 @@ impl DrainRequest {
             }
         }
         request.drains.add_for_roll(server);
+        request.shared_effect = SharedEffect::Replace;
         Ok(request)
     }
 
@@ -83,14 +95,19 @@ impl DrainRequest {
         monitor: &Monitor,
         servers: Vec<Drained>,
         step: fn(&mut DrainList, Drained) -> bool,
+        shared_effect: SharedEffect,
     ) -> Result<Self, RequestError> {
         let mut drains = monitor.drains().clone();
         for &server in &servers {
-            if !step(&mut drains, server) {
+            let is_drained = match shared_effect {
+                SharedEffect::None => drains.without_sharing(server, step),
+                _ => step(&mut drains, server),
+            };
+            if !is_drained {
                 return Err(RequestError::Resumed(server));
             }
         }
-        Ok(Self { servers, drains, mode: Some(DrainMode::Graceful), not_drained: Vec::new() })
+        Ok(Self { servers, drains, shared_effect, mode: Some(DrainMode::Graceful), not_drained: Vec::new() })
     }
 
     /// Returns the response, with a warning for each effect on other clients. The monitor must have applied the request.
@@ -111,6 +128,12 @@ impl DrainRequest {
                 "{server} out of {services}; its connections end; back to service: tcpcheck resume {server}\n"
             ),
         };
+        if self.shared_effect == SharedEffect::Repeat && monitor.drains().of_rolls().contains(&server) {
+            text += &format!(
+                "{WARNING_PREFIX}{server} still belongs to a roll, which resumes it after its update; \
+                 to prevent that, drain it where the roll runs, or omit it from the next one\n"
+            );
+        }
         for index in monitor.services_with(server) {
             let vs = &monitor.config().virtual_servers[index];
             let warnings = [quorum_warning(monitor, index), scheduler_warning(vs, mode)];

@@ -27,6 +27,8 @@ pub struct DrainList {
     evacuated: BTreeSet<Drained>,
     /// The drained servers that an evacuation has removed from their firewall marks, to move UDP flows.
     out_of_marks: BTreeSet<Drained>,
+    /// With `--share-drains`: those of the two sets above that the other directors get as plain drains.
+    unshared: BTreeSet<Drained>,
     /// With `--share-drains`: when a command last set the state of a server, even of a resumed one.
     stamps: BTreeMap<Drained, u64>,
 }
@@ -102,9 +104,9 @@ impl DrainList {
         selects(&self.evacuated, endpoint)
     }
 
-    /// Returns true if a roll has drained a real server.
+    /// Returns true if a roll has drained a real server, which may still have requests to finish.
     pub fn is_rolled(&self, endpoint: Endpoint) -> bool {
-        selects(&self.of_rolls, endpoint)
+        selects(&self.of_rolls, endpoint) && !self.is_evacuated(endpoint)
     }
 
     /// Returns true if a real server is drained.
@@ -128,6 +130,7 @@ impl DrainList {
         let mut all = Self {
             evacuated: self.evacuated.clone(),
             out_of_marks: self.out_of_marks.clone(),
+            unshared: self.unshared.clone(),
             ..self.without(one)
         };
         all.insert(one, mode);
@@ -144,6 +147,7 @@ impl DrainList {
         let is_drained = self.covers(one);
         if is_drained {
             self.evacuated.insert(one);
+            self.unshared.remove(&one);
         }
         is_drained
     }
@@ -176,6 +180,7 @@ impl DrainList {
         for one in &old.out_of_marks {
             self.leave_marks(*one);
         }
+        self.unshared = &old.unshared & &(&self.evacuated | &self.out_of_marks);
         self
     }
 
@@ -230,6 +235,7 @@ impl DrainList {
         rest.of_rolls.retain(|d| !covered(d));
         rest.evacuated.retain(|d| !covered(d));
         rest.out_of_marks.retain(|d| !covered(d));
+        rest.unshared.retain(|d| !covered(d));
         rest
     }
 }
@@ -238,10 +244,11 @@ impl DrainList {
 impl DrainList {
     /// Returns the entry of exactly this server or host.
     pub(crate) fn shared_entry(&self, server: Drained) -> Option<DrainEntry> {
+        let is_shared = !self.unshared.contains(&server);
         let state = DrainState {
             mode: self.modes.get(&server).copied(),
-            is_evacuated: self.evacuated.contains(&server),
-            has_left_marks: self.out_of_marks.contains(&server),
+            is_evacuated: is_shared && self.evacuated.contains(&server),
+            has_left_marks: is_shared && self.out_of_marks.contains(&server),
             is_rolled: self.of_rolls.contains(&server),
         };
         let stamp = self.stamps.get(&server).copied();
@@ -268,17 +275,30 @@ impl DrainList {
             None => self.modes.remove(&server),
         };
 
-        for (set, is_member) in [
-            (&mut self.evacuated, state.is_evacuated),
-            (&mut self.out_of_marks, state.has_left_marks),
-            (&mut self.of_rolls, state.is_rolled),
-        ] {
-            if is_member {
-                set.insert(server);
-            } else {
-                set.remove(&server);
-            }
+        set_membership(&mut self.of_rolls, server, state.is_rolled);
+
+        // This director's own evacuation lasts as long as the drain, unless a shared one replaces it.
+        if state.is_evacuated || !self.unshared.contains(&server) {
+            self.unshared.remove(&server);
+            set_membership(&mut self.evacuated, server, state.is_evacuated);
+            set_membership(&mut self.out_of_marks, server, state.has_left_marks);
         }
+    }
+
+    /// Takes one of the last steps of an evacuation without changing the server's entry. Returns the step's result.
+    pub(crate) fn without_sharing(&mut self, one: Drained, step: fn(&mut Self, Drained) -> bool) -> bool {
+        if self.shared_entry(one).is_some_and(|entry| entry.state.is_evacuated) {
+            return true;
+        }
+
+        let is_drained = step(self, one);
+        set_membership(&mut self.unshared, one, is_drained);
+        is_drained
+    }
+
+    /// Returns the servers whose evacuation is [not shared](Self::without_sharing).
+    pub(crate) fn unshared(&self) -> &BTreeSet<Drained> {
+        &self.unshared
     }
 
     /// Ends the evacuations of the ports that only the drain of their host has kept out, if that has ended.
@@ -287,6 +307,7 @@ impl DrainList {
         ended.retain(|server| !self.covers(*server));
         self.evacuated.retain(|server| !ended.contains(server));
         self.out_of_marks.retain(|server| !ended.contains(server));
+        self.unshared.retain(|server| !ended.contains(server));
     }
 
     /// Returns the stamps, which the text format omits.
@@ -304,6 +325,14 @@ pub(crate) fn selections(config: &Config) -> BTreeSet<Drained> {
     servers(config)
         .flat_map(|(_, _, s)| [Drained::Server(*s.endpoint), Drained::Host(s.endpoint.addr)])
         .collect()
+}
+
+fn set_membership(set: &mut BTreeSet<Drained>, server: Drained, is_member: bool) {
+    if is_member {
+        set.insert(server);
+    } else {
+        set.remove(&server);
+    }
 }
 
 fn selects(entries: &BTreeSet<Drained>, endpoint: Endpoint) -> bool {

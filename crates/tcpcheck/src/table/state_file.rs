@@ -31,6 +31,11 @@ struct Saved {
     /// The drained servers that an evacuation has removed from their firewall marks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     out_of_marks: Vec<String>,
+    /// Like `evacuated` and `out_of_marks`, but not shared. An older release would share those, so it loads a plain drain.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    evacuated_here: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    out_of_marks_here: Vec<String>,
     /// With `--share-drains`: when each server was last drained or resumed, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     drain_stamps: BTreeMap<String, u64>,
@@ -109,6 +114,12 @@ pub(crate) fn load(path: &Path) -> anyhow::Result<DaemonState> {
     for server in saved.out_of_marks.iter().filter_map(|server| server.parse().ok()) {
         drains.leave_marks(server);
     }
+    for server in saved.evacuated_here.iter().filter_map(|server| server.parse().ok()) {
+        drains.without_sharing(server, DrainList::finish_evacuation);
+    }
+    for server in saved.out_of_marks_here.iter().filter_map(|server| server.parse().ok()) {
+        drains.without_sharing(server, DrainList::leave_marks);
+    }
     for (server, stamp) in &saved.drain_stamps {
         drains.stamps_mut().extend(server.parse().ok().map(|server| (server, *stamp)));
     }
@@ -158,8 +169,14 @@ pub(crate) fn save(path: &Path, state: DaemonState, host_changes: HostChanges) -
         owned: owned.into_iter().collect(),
         drained: drains.to_string(),
         drained_by_roll: drains.of_rolls().iter().map(ToString::to_string).collect(),
-        evacuated: drains.evacuated().iter().map(ToString::to_string).collect(),
-        out_of_marks: drains.out_of_marks().iter().map(ToString::to_string).collect(),
+        evacuated: drains.evacuated().difference(drains.unshared()).map(ToString::to_string).collect(),
+        out_of_marks: drains.out_of_marks().difference(drains.unshared()).map(ToString::to_string).collect(),
+        evacuated_here: drains.evacuated().intersection(drains.unshared()).map(ToString::to_string).collect(),
+        out_of_marks_here: drains
+            .out_of_marks()
+            .intersection(drains.unshared())
+            .map(ToString::to_string)
+            .collect(),
         drain_stamps: drains.stamps().iter().map(|(server, stamp)| (server.to_string(), *stamp)).collect(),
         config: state.config,
         checks: state.checks,
@@ -187,6 +204,9 @@ mod tests {
         let key = ServiceKey::tcp(std::net::Ipv4Addr::new(10, 0, 0, 1), 80);
         let mut drains = DrainList::parse("10.0.0.2:80\n").0;
         drains.stamps_mut().insert("10.0.0.3".parse().unwrap(), 1_800_000_000_000);
+        for step in [DrainList::leave_marks, DrainList::finish_evacuation] {
+            drains.without_sharing("10.0.0.2:80".parse().unwrap(), step);
+        }
         assert_eq!(load(&path).unwrap(), DaemonState::default());
         let op = rule_line("-e -t 10.0.0.1:80 -r 10.0.0.2:80 -g -w 0").unwrap();
         let changes = HostChanges { announced: Some("vip0".to_owned()), sync_id: Some(7) };

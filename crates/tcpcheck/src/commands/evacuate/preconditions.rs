@@ -6,10 +6,11 @@ use std::net::IpAddr;
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::ServerState;
 use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_protocol::shared_drains::Confirmations;
 use lvs_protocol::tcpcheck::{Drained, Status};
 
 use crate::commands::drain_wait::TableEntries;
-use crate::drain::evacuation::is_udp;
+use crate::drain::evacuation::{Visibility, is_udp};
 use crate::scale_out::by_vip::LocalVips;
 
 /// Why the servers must not be evacuated now.
@@ -32,13 +33,9 @@ pub(super) enum Refusal {
     )]
     VipLost(IpAddr),
     #[error(
-        "this host does not have the VIP {0}, so it cannot see the clients; evacuate on the director that has all of the server's VIPs"
+        "this host is no longer a master, so it does not see the clients; evacuate on the new master first"
     )]
-    VipElsewhere(IpAddr),
-    #[error(
-        "this host is not master of every VRRP instance, so it may not see the clients of {0}; evacuate on the director that is"
-    )]
-    MarkElsewhere(ServiceKey),
+    RoleLost,
 }
 
 /// The VIPs that this host has directed during an evacuation. Without one, its busy connections would look idle.
@@ -55,24 +52,15 @@ impl DirectedVips {
         Self { vips: BTreeSet::new(), real_servers: endpoints.map(|endpoint| endpoint.addr).collect() }
     }
 
-    /// Fails unless this host sees all clients of the entries. A shared evacuation needs that, because its result
-    /// ends their connections on the other directors too. `is_backup` is true if another one is master of any instance.
-    pub(super) fn require_all(
+    /// Returns how many clients of the entries this host sees.
+    pub(super) fn visibility(
         &self,
         entries: &TableEntries,
         host: &LocalVips,
-        is_backup: bool,
-    ) -> Result<(), Refusal> {
-        for (key, _) in entries {
-            match key {
-                ServiceKey::Addr { vip, .. } if !host.directs(vip.addr, &self.real_servers) => {
-                    return Err(Refusal::VipElsewhere(vip.addr));
-                }
-                ServiceKey::Mark { .. } if is_backup => return Err(Refusal::MarkElsewhere(*key)),
-                _ => {}
-            }
-        }
-        Ok(())
+        cluster: &Confirmations,
+    ) -> Visibility {
+        let keys: Vec<_> = entries.iter().map(|(key, _)| *key).collect();
+        Visibility::of(&keys, |vip| host.directs(vip, &self.real_servers), cluster)
     }
 
     /// Records those of `vips` that this host directs now, and fails if it has lost an earlier one.
@@ -202,18 +190,8 @@ mod tests {
         let master = LocalVips::new([own, vip].into(), [own, vip].into());
         let backup = LocalVips::new([own, vip].into(), [own].into());
 
-        assert!(directed.require_all(&entries, &master, true).is_ok(), "other instances do not matter");
-        let result = directed.require_all(&entries, &backup, false);
-        assert!(matches!(result, Err(Refusal::VipElsewhere(found)) if found == vip), "{result:?}");
-    }
-
-    #[test]
-    fn shared_evacuation_of_a_firewall_mark_needs_the_master_of_every_instance() {
-        let directed = DirectedVips::new(&Status::default());
-        let (entries, host) = ([(MARK, server(1))].into(), LocalVips::new([].into(), [].into()));
-
-        assert!(directed.require_all(&entries, &host, false).is_ok());
-        assert!(matches!(directed.require_all(&entries, &host, true), Err(Refusal::MarkElsewhere(MARK))));
+        let visibility = |host| directed.visibility(&entries, host, &Confirmations::default());
+        assert_eq!([&master, &backup].map(visibility), [Visibility::All, Visibility::None]);
     }
 
     #[test]

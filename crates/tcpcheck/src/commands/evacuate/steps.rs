@@ -1,5 +1,6 @@
 //! The steps of an evacuation: drain, turn on the sysctls, wait, remove the servers, and restore the sysctls.
 
+use std::cell::Cell;
 use std::mem;
 use std::time::Duration;
 
@@ -13,13 +14,15 @@ use lvs_core::sys::netlink::ipvs;
 use lvs_core::sys::output::Results;
 use lvs_core::text::pluralize;
 use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
+use lvs_protocol::shared_drains::Confirmations;
 use lvs_protocol::tcpcheck::{Client, Drained, Request, RequestError, Status};
 
 use super::end_conditions::{Fate, Sample, Traffic};
+use super::follow;
 use super::mark_connections::MarkConnections;
 use super::preconditions::{
-    DirectedVips, are_evacuated, check_no_flows, check_other_servers, check_quorum, check_schedulers,
-    persistent_entries, vips_of,
+    DirectedVips, Refusal, are_evacuated, check_no_flows, check_other_servers, check_quorum,
+    check_schedulers, persistent_entries, vips_of,
 };
 use crate::commands::client::{print_response, warn};
 use crate::commands::confirmation;
@@ -27,9 +30,9 @@ use crate::commands::drain_wait::{
     DrainWait, TableEntries, check_still_drained, read_entries, stays_drained,
 };
 use crate::commands::other_addresses::warn_of_other_addresses;
-use crate::commands::other_directors::warn_of_unshared_drain;
+use crate::commands::other_directors::{require_confirmations, warn_of_unshared_drain};
 use crate::commands::servers::{MAX_SERVERS_PER_REQUEST, ServersArgs, entries, restore_sysctls};
-use crate::drain::evacuation::{is_mark, is_udp, must_leave};
+use crate::drain::evacuation::{Visibility, is_mark, is_udp, must_leave};
 use crate::scale_out::by_vip::LocalVips;
 use crate::sysctls::lease;
 use crate::sysctls::roll::Sysctls;
@@ -46,13 +49,13 @@ pub(crate) fn run(args: &ServersArgs, timeout: Duration) -> Result<()> {
         args.servers.len() <= MAX_SERVERS_PER_REQUEST,
         "--evacuate takes at most {MAX_SERVERS_PER_REQUEST} addresses at a time"
     );
-    let evacuation = Evacuation::read(args)?;
-    if let Err(refusal) = evacuation.check_sees_all_clients() {
-        // Runbooks repeat the command on the backup, which has adopted the master's result.
-        if !are_evacuated(&evacuation.status, &args.servers) {
-            return Err(refusal.context("nothing is changed"));
-        }
-        evacuation.daemon.send(&Request::FinishEvacuation(args.servers.clone()))?;
+    let mut evacuation = Evacuation::read(args)?;
+    if evacuation.has_leader {
+        let visibility = |cluster: &Confirmations| evacuation.visibility_in(cluster);
+        follow::wait_for_master(&evacuation.daemon, &args.servers, timeout, visibility)?;
+        evacuation = Evacuation::read(args)?;
+    }
+    if evacuation.visibility.get() != Visibility::All && are_evacuated(&evacuation.status, &args.servers) {
         return evacuation.report();
     }
 
@@ -70,7 +73,7 @@ pub(crate) fn run(args: &ServersArgs, timeout: Duration) -> Result<()> {
     restore_sysctls(&sysctls, &evacuation.daemon);
     let last = result?;
 
-    if last.left.active > 0 {
+    if last.left.active > 0 && evacuation.visibility.get() == Visibility::All {
         let connections = pluralize(last.left.active.try_into()?, "idle connection");
         Results::print(&format!("{connections} remained, without a packet for 2 minutes\n"));
     }
@@ -98,6 +101,13 @@ struct Evacuation<'a> {
     may_loop: bool,
     /// True with `--share-drains`.
     is_shared: bool,
+    /// True if this director had a VIP or was a master at the start.
+    was_master: bool,
+    /// True if the master's evacuation will reach this director.
+    has_leader: bool,
+    /// The least that this director has seen of the clients. The result ends their connections wherever it is adopted, so it
+    /// is shared only after seeing all.
+    visibility: Cell<Visibility>,
 }
 
 impl<'a> Evacuation<'a> {
@@ -116,28 +126,58 @@ impl<'a> Evacuation<'a> {
         let layout = Layout::read(entries.iter().map(|(_, server)| server.addr))?;
         let may_loop = !IpvsSysctl::ExpireNodestConn.is_safe_in(layout);
         let daemon = args.daemon.client()?;
-        let status = daemon.status()?;
-        let is_shared = daemon.confirmations()?.is_some();
-        Ok(Self { args, daemon, status, table, entries, leaving, drops_at_once, may_loop, is_shared })
+        let cluster = confirmation::discover(&daemon)?;
+        let mut evacuation = Self {
+            args,
+            status: daemon.status()?,
+            daemon,
+            table,
+            entries,
+            leaving,
+            drops_at_once,
+            may_loop,
+            is_shared: cluster.is_some(),
+            was_master: false,
+            has_leader: false,
+            visibility: Cell::new(Visibility::All),
+        };
+
+        if let Some(cluster) = &cluster {
+            let visibility = evacuation.visibility_in(cluster)?;
+            evacuation.was_master = cluster.is_master || visibility != Visibility::None;
+            evacuation.has_leader = follow::has_leader(cluster, visibility);
+            evacuation.visibility.set(visibility);
+        }
+        Ok(evacuation)
     }
 
-    /// With `--share-drains`, fails if another director forwards some of the servers' clients.
-    fn check_sees_all_clients(&self) -> Result<()> {
+    fn visibility_in(&self, cluster: &Confirmations) -> Result<Visibility> {
+        Ok(DirectedVips::new(&self.status).visibility(&self.entries, &LocalVips::read()?, cluster))
+    }
+
+    /// With `--share-drains`, records which clients this director sees. Returns false if it has stopped being a master.
+    fn update_visibility(&self) -> Result<bool> {
         if !self.is_shared {
-            return Ok(());
+            return Ok(true);
+        }
+        // A daemon that does not respond may be restarting. The last step then fails, or a later test sees the loss.
+        let Ok(Some(cluster)) = self.daemon.confirmations() else { return Ok(true) };
+        if cluster.is_starting && !cluster.is_relayed {
+            return Ok(true);
         }
 
-        // A daemon that does not respond may be restarting. The last step then fails, or a later test sees the loss.
-        let is_backup =
-            self.daemon.confirmations().is_ok_and(|state| state.is_some_and(|state| state.is_backup));
-        Ok(DirectedVips::new(&self.status).require_all(&self.entries, &LocalVips::read()?, is_backup)?)
+        let visibility = self.visibility_in(&cluster)?;
+        self.visibility.set(visibility.min(self.visibility.get()));
+        Ok(!self.was_master || cluster.is_master || visibility != Visibility::None)
     }
 
-    /// Prints where the servers are evacuated. Fails if a live director would still give them clients.
+    /// Prints where the servers are evacuated. Fails if a live director would still give them new clients.
     fn report(&self) -> Result<()> {
-        let (servers, mut spread) = (&self.args.servers, confirmation::Spread::default());
+        let servers = &self.args.servers;
+        let (mut spread, mut cluster) = (confirmation::Spread::default(), Confirmations::default());
         if self.is_shared {
             spread = confirmation::wait(&self.daemon, servers)?.unwrap_or_default();
+            cluster = self.daemon.confirmations()?.unwrap_or_default();
             // The other directors would confirm a newer resume just as well.
             let status = self.daemon.status()?;
             if let Some(server) = servers.iter().find(|server| !are_evacuated(&status, &[**server])) {
@@ -145,21 +185,28 @@ impl<'a> Evacuation<'a> {
             }
         }
 
-        let others =
-            spread.confirmed_by().map(|directors| format!(" and on {directors}")).unwrap_or_default();
         for server in servers {
+            let only_here = &cluster.evacuated_only_here;
+            let is_partial =
+                only_here.contains(server) || only_here.contains(&Drained::Host(server.address()));
+            let others = match spread.confirmed_by() {
+                Some(directors) if is_partial => format!(", and drained on {directors}"),
+                Some(directors) => format!(" and on {directors}"),
+                None => String::new(),
+            };
             Results::print(&format!("{server} is evacuated on this director{others}\n"));
+            if is_partial {
+                warn(&format!(
+                    "this host does not see all clients of {server}; before you switch it off, evacuate it on {} too, \
+                     unless you have",
+                    other_masters(&cluster)
+                ));
+            }
         }
         for gap in &spread.gaps {
             warn(&gap.to_string());
         }
-
-        let list = servers.iter().map(Drained::to_string).collect::<Vec<_>>().join(" ");
-        ensure!(
-            !spread.has_unconfirmed_director(),
-            "a failover could send clients to {list}, so keep it running"
-        );
-        Ok(())
+        require_confirmations(&spread, servers)
     }
 
     fn has_sticky_clients(&self) -> bool {
@@ -219,8 +266,8 @@ impl<'a> Evacuation<'a> {
             if let Err(refusal) = directed.check(&vips, &LocalVips::read()?) {
                 bail!("{refusal}; {}", stays_drained(servers));
             }
-            if let Err(refusal) = self.check_sees_all_clients() {
-                bail!("{refusal}; {}", stays_drained(servers));
+            if !self.update_visibility()? {
+                bail!("{}; {}", Refusal::RoleLost, stays_drained(servers));
             }
 
             match traffic.observe(&sample, clock::now()) {
@@ -282,10 +329,16 @@ impl<'a> Evacuation<'a> {
         let mut with_flows = self.args.servers.clone();
         with_flows.retain(|one| because_of_flows.iter().any(|(_, server)| one.selects(*server)));
 
-        if !with_flows.is_empty() {
-            self.daemon.send(&Request::LeaveMarks(with_flows))?;
+        let servers = self.args.servers.clone();
+        let has_flows = !with_flows.is_empty();
+        let (leave_marks, finish) = match self.visibility.get() {
+            Visibility::All => (Request::LeaveMarks(with_flows), Request::FinishEvacuation(servers)),
+            _ => (Request::LeaveOwnMarks(with_flows), Request::FinishOwnEvacuation(servers)),
+        };
+        if has_flows {
+            self.daemon.send(&leave_marks)?;
         }
-        self.daemon.send(&Request::FinishEvacuation(self.args.servers.clone()))?;
+        self.daemon.send(&finish)?;
         if leaving.is_empty() {
             return Ok(());
         }
@@ -300,4 +353,9 @@ impl<'a> Evacuation<'a> {
         }
         Ok(())
     }
+}
+
+fn other_masters(cluster: &Confirmations) -> String {
+    let addresses: Vec<_> = cluster.masters.iter().flatten().map(ToString::to_string).collect();
+    if addresses.is_empty() { "the other masters".to_owned() } else { addresses.join(" and ") }
 }

@@ -125,7 +125,7 @@ fn roll_all(
     let signals = Wait::start(Duration::from_secs(u32::MAX.into()))?;
     let servers: Vec<Drained> = plan.iter().map(|(server, _)| *server).collect();
     let mut done = UpdatedServers::new(args.settle, args.strict);
-    let is_shared = daemon.confirmations()?.is_some();
+    let is_shared = confirmation::discover(daemon)?.is_some();
     for (index, &(server, ref state)) in plan.iter().enumerate() {
         let step =
             Step { args, daemon, server, done: &done, is_repeat: state.drained_by.is_some(), is_shared };

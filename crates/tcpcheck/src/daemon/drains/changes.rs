@@ -36,5 +36,6 @@ impl Daemon {
         self.adopt_edits_before_write(None, now);
         self.apply_changes(now);
         self.publish_checksums(now);
+        self.schedule_roll_watch(now);
     }
 }

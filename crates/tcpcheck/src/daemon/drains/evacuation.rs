@@ -7,7 +7,7 @@ use lvs_core::sys::clock;
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::{Drained, RequestError};
 
-use crate::control::drain_request::DrainRequest;
+use crate::control::drain_request::{DrainRequest, SharedEffect};
 use crate::daemon::Daemon;
 use crate::drain::drain_list::DrainList;
 use crate::sysctls::roll::{has_evacuation, restore_killed_evacuation};
@@ -26,30 +26,28 @@ impl Daemon {
         self.change_drains(line, &DrainRequest::begin_evacuation(&self.monitor, servers)?)
     }
 
-    /// Responds to `Request::FinishEvacuation`.
+    /// Responds to a request for one of the last steps of an evacuation.
     pub(in crate::daemon) fn finish_evacuation(
         &mut self,
         line: &str,
         servers: Vec<Drained>,
+        step: fn(&mut DrainList, Drained) -> bool,
+        shared_effect: SharedEffect,
     ) -> Result<String> {
-        let request = DrainRequest::finish_evacuation(&self.monitor, servers, DrainList::finish_evacuation)?;
+        let request = DrainRequest::finish_evacuation(&self.monitor, servers, step, shared_effect)?;
         self.change_drains(line, &request)?;
         Ok(String::new())
     }
 
-    /// Responds to `Request::LeaveMarks`.
-    pub(in crate::daemon) fn leave_marks(&mut self, line: &str, servers: Vec<Drained>) -> Result<String> {
-        let request = DrainRequest::finish_evacuation(&self.monitor, servers, DrainList::leave_marks)?;
-        self.change_drains(line, &request)?;
-        Ok(String::new())
-    }
-
-    /// Restores the sysctls if an evacuation was killed, and schedules the next call while one runs.
+    /// Cleans up after a killed evacuation or a stopped roll, and schedules the next call while one may need that.
     pub(in crate::daemon) fn watch_evacuation(&mut self, now: Time) {
         self.evacuation_poll = None;
         if self.table.is_none() {
             return;
         }
+
+        let has_roll = self.watch_rolls(now);
+        self.evacuation_poll = has_roll.then(|| now + POLL_INTERVAL);
 
         if let Err(e) = restore_killed_evacuation() {
             log::warn!(

@@ -3,3 +3,4 @@
 mod changes;
 mod evacuation;
 pub(super) mod sharing;
+mod stopped_rolls;

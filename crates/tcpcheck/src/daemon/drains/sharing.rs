@@ -10,15 +10,19 @@ use lvs_core::rate_limit::RateLimiter;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::Interest;
 use lvs_core::time::Time;
-use lvs_protocol::shared_drains::{Confirmations, DrainEntry, DrainState, FromTcpcheck, FromVrrpd};
+use lvs_protocol::shared_drains::{
+    Confirmations, DrainEntry, DrainState, FromTcpcheck, FromVrrpd, MAX_ENTRIES_PER_MESSAGE,
+};
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
-use crate::control::drain_request::DrainRequest;
+use super::stopped_rolls::RollWatch;
+use crate::control::drain_request::{DrainRequest, SharedEffect};
 use crate::daemon::{Daemon, RELAYS};
 use crate::drain::drain_list::{DrainList, selections};
 use crate::drain::shared::directors::Directors;
 use crate::drain::shared::relays::Relays;
 use crate::drain::shared::{capacity, merge};
+use crate::sysctls::roll;
 
 /// What the daemon keeps while it shares its drains.
 pub(in crate::daemon) struct Sharing {
@@ -27,11 +31,27 @@ pub(in crate::daemon) struct Sharing {
     /// The configured servers and their hosts. Most reloads never need them.
     configured: OnceCell<BTreeSet<Drained>>,
     clock_log: RateLimiter,
+    pub(super) roll: RollWatch,
 }
 
 impl Sharing {
     fn is_configured(&self, server: Drained, config: &Config) -> bool {
         self.configured.get_or_init(|| selections(config)).contains(&server)
+    }
+
+    /// Returns what vrrpd knows about this director's role.
+    pub(super) fn cluster(&self, now: Time) -> Confirmations {
+        let mut cluster =
+            Confirmations { is_starting: self.relays.is_starting(now), ..Confirmations::default() };
+        for review in self.relays.reviews(now) {
+            cluster.is_relayed = true;
+            cluster.is_backup |= review.is_backup;
+            cluster.is_master |= review.is_master;
+            if let Some(masters) = &review.masters {
+                cluster.masters.get_or_insert_default().extend(masters);
+            }
+        }
+        cluster
     }
 }
 
@@ -43,8 +63,8 @@ impl Daemon {
         } else if self.sharing.is_none() {
             match self.open_relays(now) {
                 Ok(relays) => {
-                    let (directors, configured, clock_log) = Default::default();
-                    self.sharing = Some(Sharing { relays, directors, configured, clock_log });
+                    let (directors, configured, clock_log, roll) = Default::default();
+                    self.sharing = Some(Sharing { relays, directors, configured, clock_log, roll });
                 }
                 Err(e) => log::error!("--share-drains has no effect: {e}"),
             }
@@ -64,6 +84,7 @@ impl Daemon {
         if drains != *own {
             self.monitor.set_drains(drains, now);
         }
+        self.schedule_roll_watch(now);
     }
 
     fn open_relays(&self, now: Time) -> io::Result<Relays> {
@@ -74,18 +95,40 @@ impl Daemon {
 
     /// Returns the list after a request, with the stamps that make it the newest.
     pub(in crate::daemon) fn stamped(&self, request: &DrainRequest) -> DrainList {
-        let mut drains = request.drains.clone();
-        if self.sharing.is_some() {
-            merge::stamp(&mut drains, self.monitor.drains(), &request.servers, wall_milliseconds());
+        let (mut drains, own) = (request.drains.clone(), self.monitor.drains());
+        let Some(Sharing { directors, .. }) = &self.sharing else { return drains };
+        if request.shared_effect == SharedEffect::None {
+            return drains;
         }
+
+        if request.shared_effect == SharedEffect::Repeat {
+            for &server in &request.servers {
+                let Some(latest) = own.shared_entry(server).max(directors.latest(server)) else { continue };
+                // As without the option, a drain takes a server from a roll that runs on this host.
+                if !(latest.state.is_rolled && roll::is_running()) {
+                    merge::keep_repeated(&mut drains, latest);
+                }
+            }
+        }
+
+        let heard = |server| directors.latest(server);
+        merge::stamp(&mut drains, own, &request.servers, heard, wall_milliseconds());
         drains
     }
 
     /// Sends all entries to the other directors.
     pub(in crate::daemon) fn send_drains(&self) {
         let Some(sharing) = &self.sharing else { return };
-        for entries in merge::messages(self.monitor.drains()) {
+        let own = self.monitor.drains();
+        for entries in merge::messages(own) {
             sharing.relays.send(&FromTcpcheck::Entries(entries));
+        }
+
+        // A reload may have added such a server since.
+        let mut foreign = sharing.directors.foreign_drains();
+        foreign.retain(|entry| !sharing.is_configured(entry.server, self.monitor.config()));
+        for entries in foreign.chunks(MAX_ENTRIES_PER_MESSAGE) {
+            sharing.relays.send(&FromTcpcheck::Entries(entries.to_vec()));
         }
     }
 
@@ -118,18 +161,18 @@ impl Daemon {
             && sharing.clock_log.pass(now).is_some()
         {
             log::warn!(
-                "ignoring drains from {director} that are more than a day in the future; compare the clocks"
+                "ignoring drains from {director} that are centuries in the future; compare the clocks"
             );
         }
-        entries.retain(|entry| {
-            let is_known = own.shared_entry(entry.server).is_some()
-                || sharing.is_configured(entry.server, monitor.config());
-            is_known && !merge::is_too_new(entry.stamp, wall)
+        entries.retain(|entry| !merge::is_too_new(entry.stamp, wall));
+        let (entries, foreign): (Vec<_>, Vec<_>) = entries.into_iter().partition(|entry| {
+            own.shared_entry(entry.server).is_some() || sharing.is_configured(entry.server, monitor.config())
         });
 
         let is_new = sharing.directors.record(director, &entries, now);
+        let has_foreign_news = sharing.directors.record_foreign(director, &foreign, now);
         let can_spare = |server, drains: &DrainList| capacity::can_spare(monitor, server, drains);
-        let Some(merged) = merge::merge(own, &entries, can_spare) else { return is_new };
+        let Some(merged) = merge::merge(own, &entries, can_spare) else { return is_new || has_foreign_news };
 
         let mut changed = Vec::new();
         for DrainEntry { server, .. } in entries {
@@ -165,14 +208,14 @@ impl Daemon {
 
     /// Responds to `Request::Confirmations`.
     pub(in crate::daemon) fn confirmations(&mut self, now: Time) -> Option<Confirmations> {
-        let Sharing { relays, directors, .. } = self.sharing.as_mut()?;
-        directors.expire(now);
+        let (sharing, own) = (self.sharing.as_mut()?, self.monitor.drains());
+        sharing.directors.expire(now);
 
         Some(Confirmations {
-            is_relayed: relays.reviews(now).next().is_some(),
-            is_starting: relays.is_starting(now),
-            is_backup: relays.reviews(now).any(|review| review.is_backup),
-            directors: directors.confirmations(self.monitor.drains(), &relays.live_directors(now)),
+            directors: sharing.directors.confirmations(own, &sharing.relays.live_directors(now), now),
+            evacuated_only_here: own.unshared().clone(),
+            evacuated_only_there: sharing.directors.declined_evacuations(own),
+            ..sharing.cluster(now)
         })
     }
 }

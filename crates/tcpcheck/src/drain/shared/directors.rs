@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::time::Duration;
 
 use lvs_core::time::Time;
-use lvs_protocol::shared_drains::{Confirmation, DrainEntry, DrainPeer};
+use lvs_protocol::shared_drains::{Confirmation, DrainEntry, DrainPeer, DrainState, MAX_ENTRIES_PER_MESSAGE};
 use lvs_protocol::tcpcheck::Drained;
 
 use super::SILENCE_TIMEOUT;
@@ -14,17 +15,28 @@ use crate::drain::drain_list::DrainList;
 const MAX_DIRECTORS: usize = 16;
 /// The number of servers that the status names for each director and direction.
 const MAX_NAMED_SERVERS: usize = 10;
+/// As many servers as one command can evacuate.
+const MAX_FOREIGN_ENTRIES: usize = 2 * MAX_ENTRIES_PER_MESSAGE;
+/// A director repeats its entries every 2 s.
+const OVERDUE_AFTER: Duration = Duration::from_secs(3);
 
 #[derive(Default)]
 struct Director {
     last_message: Time,
     /// The entries with their times of arrival. One message may have only some of them.
     entries: BTreeMap<Drained, (DrainEntry, Time)>,
+    /// Its newest drains of servers that this director lacks.
+    foreign: BTreeMap<Drained, (DrainEntry, Time)>,
 }
 
 impl Director {
     fn entry(&self, server: Drained) -> Option<DrainEntry> {
         self.entries.get(&server).map(|(entry, _)| *entry)
+    }
+
+    /// Returns true if it repeats this entry. A server that it has no entry for is as good as resumed.
+    fn confirms(&self, entry: &DrainEntry) -> bool {
+        self.entry(entry.server).map_or(entry.state == DrainState::default(), |theirs| theirs == *entry)
     }
 
     fn drains(&self, server: Drained) -> bool {
@@ -55,23 +67,78 @@ impl Directors {
         is_new
     }
 
+    /// Records a known director's drains of servers that this one lacks. Returns true if one of them is news.
+    pub(crate) fn record_foreign(&mut self, address: IpAddr, entries: &[DrainEntry], now: Time) -> bool {
+        let Some(Director { foreign, .. }) = self.0.get_mut(&address) else { return false };
+        let mut news = Vec::new();
+        for entry in entries {
+            // A resume matters only to replace the drain that this director has repeated.
+            if entry.state.mode.is_none() && !foreign.contains_key(&entry.server) {
+                continue;
+            }
+            if foreign.insert(entry.server, (*entry, now)).is_none_or(|(old, _)| old != *entry) {
+                news.push(entry.server);
+            }
+        }
+
+        while foreign.len() > MAX_FOREIGN_ENTRIES {
+            let oldest = foreign.values().map(|(entry, _)| (entry.stamp, entry.server)).min();
+            foreign.retain(|server, (entry, _)| Some((entry.stamp, *server)) != oldest);
+        }
+        news.iter().any(|server| foreign.contains_key(server))
+    }
+
+    /// Returns the drains of servers that this director lacks. It repeats them without adopting them, so that their
+    /// commands learn that those servers get no clients from here.
+    pub(crate) fn foreign_drains(&self) -> Vec<DrainEntry> {
+        let all = self.0.values().flat_map(|director| director.foreign.values());
+        let mut entries: Vec<_> = all.map(|(entry, _)| *entry).collect();
+        entries.sort_by(|one, next| next.cmp(one));
+        entries.dedup_by_key(|entry| entry.server);
+        entries
+    }
+
+    /// Returns the newest entry that another director has for a server.
+    pub(crate) fn latest(&self, server: Drained) -> Option<DrainEntry> {
+        self.0.values().filter_map(|director| director.entry(server)).max()
+    }
+
+    /// Returns the servers whose evacuation another director has finished, and which `own` has not adopted.
+    pub(crate) fn declined_evacuations(&self, own: &DrainList) -> BTreeSet<Drained> {
+        let mut servers = BTreeSet::new();
+        for (entry, _) in self.0.values().flat_map(|director| director.entries.values()) {
+            if entry.state.is_evacuated && Some(*entry) > own.shared_entry(entry.server) {
+                servers.insert(entry.server);
+            }
+        }
+        servers
+    }
+
     /// Forgets the directors and entries that are no longer repeated.
     pub(crate) fn expire(&mut self, now: Time) {
         self.0.retain(|_, director| now.since(director.last_message) < SILENCE_TIMEOUT);
         for director in self.0.values_mut() {
             director.entries.retain(|_, (_, received)| now.since(*received) < SILENCE_TIMEOUT);
+            director.foreign.retain(|_, (_, received)| now.since(*received) < SILENCE_TIMEOUT);
         }
     }
 
     /// Returns which entries of `own` each director lacks. `live` are those that vrrpd knows, even without the option.
-    pub(crate) fn confirmations(&self, own: &DrainList, live: &BTreeSet<IpAddr>) -> Vec<Confirmation> {
+    pub(crate) fn confirmations(
+        &self,
+        own: &DrainList,
+        live: &BTreeSet<IpAddr>,
+        now: Time,
+    ) -> Vec<Confirmation> {
         let (entries, mut confirmations) = (own.shared_entries(), Vec::new());
         for address in self.addresses(live) {
-            let missing = self.0.get(&address).map(|director| {
-                let missing = entries.iter().filter(|entry| director.entry(entry.server) != Some(**entry));
-                missing.map(|entry| entry.server).collect()
-            });
-            confirmations.push(Confirmation { address, missing });
+            let mut confirmation = Confirmation { address, missing: None, is_overdue: false };
+            if let Some(director) = self.0.get(&address) {
+                let missing = entries.iter().filter(|entry| !director.confirms(entry));
+                confirmation.missing = Some(missing.map(|entry| entry.server).collect());
+                confirmation.is_overdue = now.since(director.last_message) >= OVERDUE_AFTER;
+            }
+            confirmations.push(confirmation);
         }
         confirmations
     }
@@ -115,8 +182,6 @@ impl Directors {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     fn at(seconds: u64) -> Time {
@@ -130,7 +195,7 @@ mod tests {
         let theirs = DrainList::parse("10.0.0.1\n10.0.0.3\n").0.shared_entries();
         let mut directors = Directors::default();
         let missing = |directors: &Directors| -> Vec<_> {
-            let confirmations = directors.confirmations(&own, &[other].into());
+            let confirmations = directors.confirmations(&own, &[other].into(), at(0));
             confirmations.iter().map(|confirmation| confirmation.missing.as_ref().map(Vec::len)).collect()
         };
 
@@ -146,6 +211,25 @@ mod tests {
         assert_eq!(missing(&directors), [Some(2), None]);
         directors.expire(at(13));
         assert_eq!(missing(&directors), [None]);
+    }
+
+    #[test]
+    fn drain_of_an_unknown_server_is_repeated_only_while_it_arrives() {
+        let (sender, mut directors) = (IpAddr::from([10, 0, 0, 101]), Directors::default());
+        let drains = DrainList::parse("10.0.0.1\n").0.shared_entries();
+        let resumes = [DrainEntry { stamp: 1, state: DrainState::default(), ..drains[0] }];
+        directors.record(sender, &[], at(0));
+
+        assert!(directors.record_foreign(sender, &drains, at(0)));
+        assert!(!directors.record_foreign(sender, &drains, at(1)));
+        assert_eq!(directors.foreign_drains(), drains);
+        directors.record_foreign(sender, &resumes, at(2));
+        assert_eq!(directors.foreign_drains(), resumes);
+
+        directors.record(sender, &[], at(6));
+        directors.expire(at(10));
+        assert!(!directors.record_foreign(sender, &resumes, at(10)));
+        assert_eq!(directors.foreign_drains(), []);
     }
 
     #[test]

@@ -9,18 +9,32 @@ use lvs_protocol::tcpcheck::Drained;
 
 use crate::drain::drain_list::DrainList;
 
-/// How far the clock of another director may be ahead.
-const MAX_LEAD_MILLISECONDS: u64 = 24 * 3_600_000;
+/// No wrong clock is this far ahead: a thousand years. The limit only keeps the stamps far from an overflow.
+const MAX_LEAD_MILLISECONDS: u64 = 1000 * 365 * 24 * 3_600_000;
 
-/// Returns true if a stamp is so far ahead of the wall clock `now` that one of the clocks must be wrong.
+/// Returns true if a stamp is so far ahead of the wall clock `now` that no command can have set it.
 pub(crate) fn is_too_new(stamp: u64, now: u64) -> bool {
     stamp > now.saturating_add(MAX_LEAD_MILLISECONDS)
 }
 
+/// Makes a drain that only repeats the `latest` entry of its server keep that entry's roll and evacuation.
+pub(crate) fn keep_repeated(new: &mut DrainList, latest: DrainEntry) {
+    let mode = new.shared_entry(latest.server).and_then(|entry| entry.state.mode);
+    if mode.is_some() && mode == latest.state.mode {
+        new.set_shared_entry(latest);
+    }
+}
+
 /// Stamps the entries that a command has `named`, or has changed from `old`.
 ///
-/// The new stamp exceeds the old one even if this host's clock is behind that of the previous command.
-pub(crate) fn stamp(new: &mut DrainList, old: &DrainList, named: &[Drained], now: u64) {
+/// Whatever the clock says, a new stamp exceeds the old one, and that of an entry which this director has only `heard`.
+pub(crate) fn stamp(
+    new: &mut DrainList,
+    old: &DrainList,
+    named: &[Drained],
+    heard: impl Fn(Drained) -> Option<DrainEntry>,
+    now: u64,
+) {
     let state =
         |list: &DrainList, server| list.shared_entry(server).map(|entry| entry.state).unwrap_or_default();
     let mut servers: BTreeSet<Drained> = named.iter().copied().collect();
@@ -31,8 +45,9 @@ pub(crate) fn stamp(new: &mut DrainList, old: &DrainList, named: &[Drained], now
     }
 
     for server in servers {
-        // The others have ignored a stamp from a wrong clock, and would ignore its successors too.
-        let previous = old.stamps().get(&server).copied().filter(|stamp| !is_too_new(*stamp, now));
+        // The others ignore a damaged stamp, and would ignore its successors too.
+        let own = old.stamps().get(&server).copied().filter(|stamp| !is_too_new(*stamp, now));
+        let previous = own.max(heard(server).map(|entry| entry.stamp));
         new.stamps_mut().insert(server, now.max(previous.unwrap_or(0) + 1));
     }
 }

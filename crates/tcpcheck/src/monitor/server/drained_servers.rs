@@ -26,10 +26,16 @@ impl Monitor {
         self.drains.evacuated().iter().filter(|server| self.services_with(**server).next().is_some())
     }
 
-    /// Returns true if a roll has drained a server of a persistent service.
+    /// Iterates over the servers that a roll has drained, and that still have weight 0 in a persistent service.
+    pub(crate) fn rolling_sticky_servers(&self) -> impl Iterator<Item = Drained> {
+        let is_sticky = |index: usize| self.config.virtual_servers[index].persistence.is_some();
+        let rolling = self.drains.of_rolls().difference(self.drains.evacuated()).copied();
+        rolling.filter(move |server| self.services_with(*server).any(is_sticky))
+    }
+
+    /// Returns true if there are [such servers](Self::rolling_sticky_servers).
     pub(crate) fn is_rolling_sticky_server(&self) -> bool {
-        let mut services = self.drains.of_rolls().iter().flat_map(|server| self.services_with(*server));
-        services.any(|index| self.config.virtual_servers[index].persistence.is_some())
+        self.rolling_sticky_servers().next().is_some()
     }
 
     /// Returns the indexes of the virtual servers that contain this real server.
