@@ -2,7 +2,10 @@
 #![allow(clippy::expect_used)]
 
 mod cluster;
+mod evacuations;
 mod failovers;
 mod guards;
 mod layouts;
+mod releases;
+mod rolls;
 mod transports;

@@ -196,3 +196,23 @@ fn list_of_a_thousand_servers_reaches_a_rebooted_director() {
 
     wait(30 * SECONDS, "all drains", || second.drains().len() == servers.len());
 }
+
+#[test]
+fn many_instances_send_each_entry_once() {
+    let network = Network::new();
+    let socket = join(&network.servers[0].0, Ipv4Addr::new(10, 0, 0, 1));
+    let instances = |vrids: std::ops::RangeInclusive<u8>| {
+        Files::plain()
+            .with_conf(vrids.map(|vrid| instance(vrid, &format!("10.0.1.{vrid}"), "nopreempt")).collect())
+    };
+    // The backup lacks the master's first instances.
+    let pair = network.pair_of([&instances(1..=20), &instances(11..=20)]);
+    expect_sharing(&pair);
+    capture(&socket);
+
+    let messages = capture(&socket);
+
+    // A message with one VIP has its number of entries at this offset. Each director repeats it up to three times.
+    let count = messages.iter().filter(|(kind, bytes)| *kind == 33 && bytes[53] > 0).count();
+    assert!((4..=6).contains(&count), "{count} messages");
+}

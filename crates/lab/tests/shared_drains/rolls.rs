@@ -1,0 +1,87 @@
+//! What a failed or killed roll leaves on the directors.
+
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
+
+use lab::{SECONDS, pause, wait};
+
+use crate::cluster::{Director, Files, Network, TEMPLATE_SYSCTL, VIP};
+
+const ROLL: &str = "tcpcheck roll --grace 1s --settle 1s 10.0.0.1 --";
+
+#[track_caller]
+fn expect_evacuated(pair: &[Director; 2]) {
+    for director in pair {
+        wait(90 * SECONDS, "the end of the sysctl", || director.host.read(TEMPLATE_SYSCTL) == "0\n");
+        assert!(!director.lists_first_server());
+    }
+}
+
+#[test]
+fn plain_drain_just_after_a_failed_roll_moves_no_sticky_client() {
+    let network = Network::new();
+    let pair = network.pair(&Files::sticky());
+    let before = network.visit();
+
+    assert_eq!(pair[0].host.run(&format!("{ROLL} false")).status, 1);
+    pair[0].confirmed("tcpcheck drain 10.0.0.2");
+
+    for (old, new) in before.iter().zip(network.visit()) {
+        assert!(if old == "r1" { new == "r3" } else { new == *old }, "{old} became {new}");
+    }
+    expect_evacuated(&pair);
+}
+
+#[test]
+fn killed_roll_lets_an_open_connection_finish_and_then_leaves_no_sysctl() {
+    let network = Network::new();
+    let listener = network.servers[0].0.on_net(|| TcpListener::bind("0.0.0.0:81").expect("a socket"));
+    let rules = "-A -t 10.0.0.100:81 -s rr -p 3600\n-a -t 10.0.0.100:81 -r 10.0.0.1 -g\n";
+    let _other = network.servers[1].0.spawn("lab server r2 81");
+    let pair = network.pair(&Files { rules: Files::sticky().rules + rules, ..Files::sticky() });
+    let mut client = network.client.on_net(|| TcpStream::connect((VIP, 81)).expect("a connection"));
+    let is_client = |stream: &TcpStream| stream.peer_addr().ok() == client.local_addr().ok();
+    let mut server = listener.incoming().flatten().find(is_client).expect("the client's connection");
+    for director in &pair {
+        director.host.ok("ipvsctl -a -t 10.0.0.100:81 -r 10.0.0.2 -g");
+    }
+    pair[0].confirmed("tcpcheck resume 10.0.0.2 --wait 20s");
+
+    let roll = pair[0].host.spawn("tcpcheck roll 10.0.0.1 -- true");
+    roll.wait_for_line("waiting for 1 connection", 30 * SECONDS);
+    roll.kill();
+    pause(5 * SECONDS);
+
+    server.set_read_timeout(Some(5 * SECONDS)).expect("a timeout");
+    client.write_all(b"?").expect("an open connection");
+    server.read_exact(&mut [0]).expect("the client's byte");
+    expect_evacuated(&pair);
+}
+
+#[test]
+fn drain_on_the_backup_leaves_the_server_to_its_roll() {
+    for files in [Files::plain(), Files::sticky()] {
+        let network = Network::new();
+        let [master, backup] = network.pair(&files);
+        assert_eq!(master.host.run(&format!("{ROLL} false")).status, 1);
+
+        let output = backup.confirmed("tcpcheck drain 10.0.0.1");
+        assert!(output.stderr.contains("still belongs to a roll"), "{output}");
+
+        let output = master.host.run_for(&format!("{ROLL} true"), 60 * SECONDS);
+        assert_eq!(output.status, 0, "{output}");
+        assert!(backup.drains().is_empty() && backup.lists_first_server());
+    }
+}
+
+#[test]
+fn drain_on_the_master_takes_the_server_from_its_running_roll() {
+    let network = Network::new();
+    let [master, backup] = network.pair(&Files::plain());
+    master.host.script("/etc/update", "tcpcheck drain $1");
+
+    let output = master.host.run_for(&format!("{ROLL} /etc/update"), 60 * SECONDS);
+
+    assert!(output.status == 1 && output.stderr.contains("someone else has drained it"), "{output}");
+    assert_eq!([master.drains(), backup.drains()], [["r1"]; 2]);
+}
