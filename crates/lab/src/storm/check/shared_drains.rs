@@ -1,4 +1,4 @@
-//! With `--share-drains`, a director has every drain of the others, unless one of its services needs that server.
+//! With `--share-drains`, a director has every drain of the others, unless that server is a service's last undrained one.
 
 use super::{Expected, Invariant, ServiceStatus, Snapshot, Violation};
 
@@ -29,7 +29,7 @@ fn host(endpoint: &str) -> &str {
     endpoint.rsplit_once(':').map_or(endpoint, |(host, _)| host)
 }
 
-/// Returns true if a host is in service, although every service could spare it.
+/// Returns true if a host is in service, although every service has another undrained server, healthy or not.
 fn must_drain(services: &[ServiceStatus], address: &str) -> bool {
     let mut is_in_service = false;
     for service in services {
@@ -37,7 +37,7 @@ fn must_drain(services: &[ServiceStatus], address: &str) -> bool {
             continue;
         };
         let mut others = service.servers.iter().filter(|other| other.address != server.address);
-        if server.up && !others.any(|other| other.up && !other.drained && other.weight > 0) {
+        if !others.any(|other| !other.drained && other.weight > 0) {
             return false;
         }
         is_in_service |= !server.drained;
