@@ -15,7 +15,7 @@ pub(crate) enum SharedEffect {
     Replace,
     /// It replaces an entry, unless it only repeats that drain.
     Repeat,
-    None,
+    Keep,
 }
 
 /// A valid request to drain or resume servers.
@@ -100,7 +100,7 @@ impl DrainRequest {
         let mut drains = monitor.drains().clone();
         for &server in &servers {
             let is_drained = match shared_effect {
-                SharedEffect::None => drains.without_sharing(server, step),
+                SharedEffect::Keep => drains.without_sharing(server, step),
                 _ => step(&mut drains, server),
             };
             if !is_drained {

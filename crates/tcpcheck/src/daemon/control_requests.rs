@@ -11,14 +11,14 @@ use lvs_protocol::tcpcheck::{Request, RequestError, Status, encode_response};
 use super::Daemon;
 use super::args::WatchArgs;
 use crate::compat::snmp_tables::{self, Counters};
-use crate::control::drain_request::{DrainRequest, SharedEffect};
+use crate::control::drain_request::DrainRequest;
+use crate::control::drain_request::SharedEffect::{Keep, Replace};
 use crate::control::entries::format_entries;
 use crate::control::roll_state::roll_state;
 use crate::control::services_json::running_services;
 use crate::control::settings_json::summarize;
 use crate::control::status_json::{mask_options, snapshot};
 use crate::control::{metrics, readiness};
-use crate::drain::drain_list::DrainList;
 use crate::passive::connection_counts::Counts;
 
 /// A client's request for the status.
@@ -43,10 +43,6 @@ impl Daemon {
         let request = Request::parse(line, trusted)?;
         if !matches!(request, Request::SyncRules | Request::Typed(_)) {
             self.apply_stored_edits(clock::now());
-        }
-        // The sysctl of a roll that has just stopped would move this drain's sticky clients.
-        if matches!(request, Request::Drain { .. }) {
-            self.watch_rolls(clock::now());
         }
 
         let monitor = &self.monitor;
@@ -75,21 +71,13 @@ impl Daemon {
                 String::new()
             }
             Request::Drain { servers, mode, require_quorum } => {
-                self.change_drains(line, &DrainRequest::new(monitor, servers, Some(mode), require_quorum)?)?
+                self.drain(line, servers, mode, require_quorum)?
             }
             Request::BeginEvacuation(servers) => self.begin_evacuation(line, servers)?,
-            Request::FinishEvacuation(servers) => {
-                self.finish_evacuation(line, servers, DrainList::finish_evacuation, SharedEffect::Replace)?
-            }
-            Request::FinishOwnEvacuation(servers) => {
-                self.finish_evacuation(line, servers, DrainList::finish_evacuation, SharedEffect::None)?
-            }
-            Request::LeaveMarks(servers) => {
-                self.finish_evacuation(line, servers, DrainList::leave_marks, SharedEffect::Replace)?
-            }
-            Request::LeaveOwnMarks(servers) => {
-                self.finish_evacuation(line, servers, DrainList::leave_marks, SharedEffect::None)?
-            }
+            Request::FinishEvacuation(servers) => self.finish_evacuation(line, servers, Replace)?,
+            Request::FinishOwnEvacuation(servers) => self.finish_evacuation(line, servers, Keep)?,
+            Request::LeaveMarks(servers) => self.leave_marks(line, servers, Replace)?,
+            Request::LeaveOwnMarks(servers) => self.leave_marks(line, servers, Keep)?,
             Request::Resume(servers) => {
                 self.change_drains(line, &DrainRequest::new(monitor, servers, None, false)?)?
             }

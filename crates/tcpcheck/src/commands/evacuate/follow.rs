@@ -1,5 +1,6 @@
 //! With `--share-drains`: a director without a VIP sees no packets, so it waits for the master's evacuation.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
@@ -55,7 +56,7 @@ pub(super) fn wait_for_master(
                 Err(resumed) if began.is_some() => bail!(resumed),
                 Err(_) => {}
             }
-            has_no_master = cluster.masters.as_ref().is_some_and(|masters| masters.is_empty());
+            has_no_master = cluster.masters.as_ref().is_some_and(BTreeSet::is_empty);
         }
 
         let limit = timeout.saturating_add(FINISH_TIME);

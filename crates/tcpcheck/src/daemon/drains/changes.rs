@@ -3,13 +3,26 @@
 use anyhow::bail;
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
-use lvs_protocol::tcpcheck::Drained;
+use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::control::drain_request::DrainRequest;
 use crate::daemon::Daemon;
 use crate::drain::drain_list::DrainList;
 
 impl Daemon {
+    /// Responds to `Request::Drain`.
+    pub(in crate::daemon) fn drain(
+        &mut self,
+        line: &str,
+        servers: Vec<Drained>,
+        mode: DrainMode,
+        require_quorum: bool,
+    ) -> anyhow::Result<String> {
+        // The sysctl of a roll that has just stopped would move this drain's sticky clients.
+        self.watch_rolls(clock::now());
+        self.change_drains(line, &DrainRequest::new(&self.monitor, servers, Some(mode), require_quorum)?)
+    }
+
     /// Saves a drain first, so that it survives a restart, and applies it to the table before the client gets the response.
     pub(in crate::daemon) fn change_drains(
         &mut self,

@@ -26,15 +26,28 @@ impl Daemon {
         self.change_drains(line, &DrainRequest::begin_evacuation(&self.monitor, servers)?)
     }
 
-    /// Responds to a request for one of the last steps of an evacuation.
+    /// Responds to `Request::FinishEvacuation` and `Request::FinishOwnEvacuation`.
     pub(in crate::daemon) fn finish_evacuation(
         &mut self,
         line: &str,
         servers: Vec<Drained>,
-        step: fn(&mut DrainList, Drained) -> bool,
-        shared_effect: SharedEffect,
+        effect: SharedEffect,
     ) -> Result<String> {
-        let request = DrainRequest::finish_evacuation(&self.monitor, servers, step, shared_effect)?;
+        let request =
+            DrainRequest::finish_evacuation(&self.monitor, servers, DrainList::finish_evacuation, effect)?;
+        self.change_drains(line, &request)?;
+        Ok(String::new())
+    }
+
+    /// Responds to `Request::LeaveMarks` and `Request::LeaveOwnMarks`.
+    pub(in crate::daemon) fn leave_marks(
+        &mut self,
+        line: &str,
+        servers: Vec<Drained>,
+        effect: SharedEffect,
+    ) -> Result<String> {
+        let request =
+            DrainRequest::finish_evacuation(&self.monitor, servers, DrainList::leave_marks, effect)?;
         self.change_drains(line, &request)?;
         Ok(String::new())
     }

@@ -20,8 +20,8 @@ use crate::control::drain_request::{DrainRequest, SharedEffect};
 use crate::daemon::{Daemon, RELAYS};
 use crate::drain::drain_list::{DrainList, selections};
 use crate::drain::shared::directors::Directors;
+use crate::drain::shared::merge;
 use crate::drain::shared::relays::Relays;
-use crate::drain::shared::{capacity, merge};
 use crate::sysctls::roll;
 
 /// What the daemon keeps while it shares its drains.
@@ -97,7 +97,7 @@ impl Daemon {
     pub(in crate::daemon) fn stamped(&self, request: &DrainRequest) -> DrainList {
         let (mut drains, own) = (request.drains.clone(), self.monitor.drains());
         let Some(Sharing { directors, .. }) = &self.sharing else { return drains };
-        if request.shared_effect == SharedEffect::None {
+        if request.shared_effect == SharedEffect::Keep {
             return drains;
         }
 
@@ -171,7 +171,7 @@ impl Daemon {
 
         let is_new = sharing.directors.record(director, &entries, now);
         let has_foreign_news = sharing.directors.record_foreign(director, &foreign, now);
-        let can_spare = |server, drains: &DrainList| capacity::can_spare(monitor, server, drains);
+        let can_spare = |server, drains: &DrainList| monitor.can_spare(server, drains);
         let Some(merged) = merge::merge(own, &entries, can_spare) else { return is_new || has_foreign_news };
 
         let mut changed = Vec::new();

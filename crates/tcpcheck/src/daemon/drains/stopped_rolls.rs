@@ -39,7 +39,7 @@ impl Daemon {
     /// Evacuates the servers of a roll that no longer runs. Returns true if any are left.
     ///
     /// A roll runs where the VIPs are. So any other director waits, and takes over with them if that one dies.
-    pub(in crate::daemon) fn watch_rolls(&mut self, now: Time) -> bool {
+    pub(super) fn watch_rolls(&mut self, now: Time) -> bool {
         let Some(sharing) = &mut self.sharing else { return false };
         let servers: Vec<Drained> = self.monitor.rolling_sticky_servers().collect();
         if servers.is_empty() {

@@ -1,8 +1,7 @@
 //! `--share-drains`: a drain or resume on one director reaches the others, and the newest one for each server wins.
 //!
-//! [`merge`], [`capacity`] and [`directors`] decide, without I/O. [`relays`] holds the connections to vrrpd, which does the networking.
+//! [`merge`] and [`directors`] decide, without I/O. [`relays`] holds the connections to vrrpd, which does the networking.
 
-pub(crate) mod capacity;
 pub(crate) mod directors;
 pub(crate) mod merge;
 pub(crate) mod relays;

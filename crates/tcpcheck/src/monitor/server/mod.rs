@@ -5,4 +5,5 @@ mod dynamic_weight;
 pub(super) mod real_server;
 mod record_outcome;
 pub(super) mod slow_start;
+mod spare_servers;
 pub(super) mod steadiness;

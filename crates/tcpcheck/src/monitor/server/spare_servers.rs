@@ -1,21 +1,23 @@
-//! Decides whether a director adopts a drain. Health plays no part, because each director sees it change at another time.
+//! Decides whether a director adopts a shared drain. Health plays no part, because each one sees it change at another time.
 
 use lvs_protocol::tcpcheck::Drained;
 
 use crate::drain::drain_list::DrainList;
 use crate::monitor::{Monitor, MonitoredService};
 
-/// Returns false if replacing the monitor's drains with `drains` would take the quorum of one of the server's services, even
-/// if all servers were healthy.
-pub(crate) fn can_spare(monitor: &Monitor, server: Drained, drains: &DrainList) -> bool {
-    for index in monitor.services_with(server) {
-        let service = &monitor.services()[index];
-        let left = capacity(service, drains);
-        if left < needed_capacity(service) && left < capacity(service, monitor.drains()) {
-            return false;
+impl Monitor {
+    /// Returns false if replacing the drain list with `drains` would take the quorum of one of the server's services, even
+    /// if all servers were healthy.
+    pub(crate) fn can_spare(&self, server: Drained, drains: &DrainList) -> bool {
+        for index in self.services_with(server) {
+            let service = &self.services()[index];
+            let left = capacity(service, drains);
+            if left < needed_capacity(service) && left < capacity(service, self.drains()) {
+                return false;
+            }
         }
+        true
     }
-    true
 }
 
 /// Returns the total weight of the servers that are neither drained nor idle by a manual edit.
