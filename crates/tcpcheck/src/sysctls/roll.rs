@@ -22,6 +22,11 @@ pub(crate) fn is_running() -> bool {
     run_file(1, LOCK_FILE_ENDING).is_ok_and(|lock_file| matches!(Lock::try_share(&lock_file), Ok(None)))
 }
 
+/// Like [`is_running`], but also true if the lock belongs to another user, so that this process cannot tell.
+pub(crate) fn may_be_running() -> bool {
+    !run_file(1, LOCK_FILE_ENDING).is_ok_and(|lock_file| matches!(Lock::try_share(&lock_file), Ok(Some(_))))
+}
+
 /// Returns true if a running roll may rely on the sysctl, or a killed one has left it on.
 pub(super) fn needs(sysctl: IpvsSysctl) -> bool {
     is_running() || sysctl.belongs_to_roll()

@@ -56,13 +56,15 @@ impl Daemon {
         }
 
         let (is_own, stopped) = (sharing.roll.is_own, sharing.roll.stopped.unwrap_or(now));
+        // A roll that still runs may give the connections more time.
+        let is_overdue = now.since(stopped) >= GRACE && !roll::may_be_running();
         let (mut due, mut is_responsible) = (Vec::new(), false);
         for &server in &servers {
             // The next call repeats a failed read.
             let Ok((visibility, open)) = self.observe_clients(server, &cluster) else { return true };
             if is_own || visibility != Visibility::None {
                 is_responsible = true;
-                if (visibility == Visibility::All && open == 0) || now.since(stopped) >= GRACE {
+                if (visibility == Visibility::All && open == 0) || is_overdue {
                     due.push(server);
                 }
             }
@@ -78,7 +80,7 @@ impl Daemon {
             return true;
         }
 
-        if !roll::is_running() {
+        if !roll::may_be_running() {
             if let Err(e) = Sysctls::lock().and_then(|sysctls| sysctls.restore()) {
                 log::warn!("cannot restore the sysctls of a killed roll: {e:#}; repeat it");
             }
