@@ -6,6 +6,7 @@ use std::path::Path;
 use lvs_core::addr::Family;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::plan::{Daemon, DaemonRole, Op};
+use lvs_core::ipvs::wire::sync::{GROUP, PORT};
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use serde::{Deserialize, Serialize};
@@ -94,15 +95,31 @@ impl SyncDaemons {
         if !is_due || desired.is_empty() && self.owned.is_empty() {
             return Vec::new();
         }
-        if let Some(daemon) =
-            desired.first().filter(|daemon| takes_over && host.link(&daemon.interface).is_none())
-        {
+        let without_link = desired.first().filter(|daemon| host.link(&daemon.interface).is_none());
+        if let Some(daemon) = without_link.filter(|_| takes_over) {
             log::error!(
                 "lvs_sync_daemon: there is no interface {}: it starts when the interface appears",
                 daemon.interface
             );
         }
-        let operations = plan(&bound, &self.owned, &running(), takes_over);
+
+        let running = running();
+        let foreign = match without_link {
+            _ if takes_over => Foreign::Stop,
+            Some(_) => Foreign::Keep,
+            None => Foreign::StopIfObstructing,
+        };
+        for daemon in running.iter().filter(|_| foreign == Foreign::StopIfObstructing) {
+            if bound.iter().any(|own| obstructs(daemon, &own.daemon)) {
+                let Daemon { interface, sync_id, .. } = daemon;
+                log::warn!(
+                    "replacing another program's sync daemon on {interface} with ID {sync_id}; \
+                     if ipvsadm.service has started it, set DAEMON=none in /etc/default/ipvsadm"
+                );
+            }
+        }
+
+        let operations = plan(&bound, &self.owned, &running, foreign);
         let new: Vec<OwnedDaemon> =
             bound.iter().filter(|daemon| !self.owned.contains(daemon)).cloned().collect();
         self.owned.extend(new);
@@ -121,16 +138,25 @@ impl SyncDaemons {
     }
 }
 
+/// What happens to the sync daemons that vrrpd does not own.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Foreign {
+    Keep,
+    /// Only one that [`obstructs`] a desired daemon is stopped.
+    StopIfObstructing,
+    /// A state change with `lvs_sync_daemon` hands both of the kernel's slots to vrrpd.
+    Stop,
+}
+
 /// Returns the operations that lead from `running` to `desired`.
-///
-/// Daemons that vrrpd does not own are stopped only if `takes_over` is set. That is the case at a state change while
-/// `lvs_sync_daemon` is configured, which hands both of the kernel's slots to vrrpd.
-fn plan(desired: &[OwnedDaemon], owned: &[OwnedDaemon], running: &[Daemon], takes_over: bool) -> Vec<Op> {
+fn plan(desired: &[OwnedDaemon], owned: &[OwnedDaemon], running: &[Daemon], foreign: Foreign) -> Vec<Op> {
     let must_stop = |running: &&Daemon| {
         let is_it = |candidate: &&OwnedDaemon| matches(&candidate.daemon, running);
-        match owned.iter().find(is_it) {
-            Some(owned) => !desired.contains(owned),
-            None => takes_over && !desired.iter().any(|daemon| is_it(&daemon)),
+        match (owned.iter().find(is_it), foreign) {
+            (Some(owned), _) => !desired.contains(owned),
+            (None, Foreign::Keep) => false,
+            (None, Foreign::StopIfObstructing) => desired.iter().any(|own| obstructs(running, &own.daemon)),
+            (None, Foreign::Stop) => !desired.iter().any(|daemon| is_it(&daemon)),
         }
     };
     let (stopped, kept): (Vec<&Daemon>, Vec<&Daemon>) = running.iter().partition(must_stop);
@@ -143,9 +169,24 @@ fn plan(desired: &[OwnedDaemon], owned: &[OwnedDaemon], running: &[Daemon], take
 fn matches(configured: &Daemon, running: &Daemon) -> bool {
     (configured.role, &configured.interface, configured.sync_id)
         == (running.role, &running.interface, running.sync_id)
-        && [0, running.port].contains(&configured.port)
+        && destination(configured) == destination(running)
         && [0, running.ttl].contains(&configured.ttl)
-        && [None, running.group].contains(&configured.group)
+}
+
+/// Returns true if `running` has the role of `desired`, but exchanges no connections with the other directors' daemons.
+fn obstructs(running: &Daemon, desired: &Daemon) -> bool {
+    if running.role != desired.role || is_handover_sender(running) || is_handover_receiver(running) {
+        return false;
+    }
+
+    let accepts_any_id = running.role == DaemonRole::Backup && running.sync_id == 0;
+    running.interface != desired.interface
+        || destination(running) != destination(desired)
+        || running.sync_id != desired.sync_id && !accepts_any_id
+}
+
+fn destination(daemon: &Daemon) -> (IpAddr, u16) {
+    (daemon.group.unwrap_or(GROUP.into()), if daemon.port == 0 { PORT } else { daemon.port })
 }
 
 /// Loads the IPVS module if the configuration has `lvs_sync_daemon`. That may run `modprobe`, so it must not be left to the
@@ -258,23 +299,37 @@ mod tests {
 
     #[test]
     fn a_state_change_stops_one_role_before_it_starts_the_other() {
-        let operations = plan(&bound(Master, 2), &bound(Backup, 2), &[listed(Backup, 51)], true);
+        let operations = plan(&bound(Master, 2), &bound(Backup, 2), &[listed(Backup, 51)], Foreign::Stop);
         assert_eq!(operations, [Op::StopDaemon(Backup, 51), Op::StartDaemon(daemon(Master, 51))]);
     }
 
     #[test]
     fn a_daemon_is_restarted_only_if_its_interface_was_recreated() {
         let running = [listed(Backup, 51)];
-        assert_eq!(plan(&bound(Backup, 2), &bound(Backup, 2), &running, false), []);
-        assert_eq!(plan(&bound(Backup, 2), &[], &running, true), [], "a matching daemon is adopted");
+        assert_eq!(plan(&bound(Backup, 2), &bound(Backup, 2), &running, Foreign::StopIfObstructing), []);
+        assert_eq!(plan(&bound(Backup, 2), &[], &running, Foreign::Stop), [], "a matching daemon is adopted");
         let restart = [Op::StopDaemon(Backup, 51), Op::StartDaemon(daemon(Backup, 51))];
-        assert_eq!(plan(&bound(Backup, 3), &bound(Backup, 2), &running, false), restart);
+        assert_eq!(plan(&bound(Backup, 3), &bound(Backup, 2), &running, Foreign::StopIfObstructing), restart);
     }
 
     #[test]
-    fn a_foreign_daemon_survives_checks_and_the_shutdown() {
-        let running = [listed(Backup, 7)];
-        assert_eq!(plan(&bound(Backup, 2), &bound(Backup, 2), &running, false), []);
-        assert_eq!(plan(&[], &bound(Backup, 2), &running, false), []);
+    fn a_foreign_daemon_is_replaced_only_if_it_breaks_the_sync() {
+        for (role, running, is_replaced) in [
+            (Backup, listed(Backup, 7), true),
+            (Backup, listed(Backup, 0), false),
+            (Master, listed(Master, 0), true),
+            (Master, Daemon { port: 9000, ..listed(Master, 51) }, true),
+            (Master, Daemon { interface: "eth1".to_owned(), ..listed(Master, 51) }, true),
+            (Master, Daemon { interface: "lo".to_owned(), ttl: HANDOVER_TTL, ..listed(Master, 0) }, false),
+        ] {
+            let (own, running) = (bound(role, 2), [running]);
+            let replacement = [Op::StopDaemon(role, running[0].sync_id), Op::StartDaemon(daemon(role, 51))];
+
+            let operations = plan(&own, &own, &running, Foreign::StopIfObstructing);
+
+            assert_eq!(operations, if is_replaced { &replacement[..] } else { &[] }, "{running:?}");
+            assert_eq!(plan(&own, &own, &running, Foreign::Keep), []);
+            assert_eq!(plan(&[], &own, &running, Foreign::StopIfObstructing), [], "at the shutdown");
+        }
     }
 }

@@ -39,7 +39,7 @@ impl Receiving {
             backup: Backup::default(),
             repair: Repair::open(plan)?,
             has_receiver: true,
-            probe: ReceiverProbe::new(plan.target.group.port(), now),
+            probe: ReceiverProbe::new(plan.target.clone(), now),
             servers: ServerChanges::default(),
             next_reading: Time::ZERO,
             last_report: None,

@@ -12,12 +12,14 @@ use lvs_core::sys::proc_net::sockets;
 use lvs_core::time::Time;
 
 use crate::peers::IPVS;
+use crate::peers::sync_target::SyncTarget;
 
 /// How long after the start a backup checks for newly added real servers. The periodic refresh covers later ones.
 const STARTUP_PERIOD: Duration = Duration::from_secs(30);
 
 /// A reason why received connections may be missing or unusable.
 pub(super) enum Problem {
+    /// No receiver runs, or it discards what the master sends.
     NoReceiver,
     /// The receive queue overflowed.
     Drops,
@@ -28,27 +30,28 @@ pub(super) enum Problem {
 
 /// The kernel's counters at the previous check.
 pub(super) struct ReceiverProbe {
-    port: u16,
+    target: SyncTarget,
     drops: u64,
     table_lines: usize,
     startup_end: Time,
 }
 
 impl ReceiverProbe {
-    pub(super) fn new(port: u16, now: Time) -> Self {
+    pub(super) fn new(target: SyncTarget, now: Time) -> Self {
         let table_lines = lines(IPVS).count();
-        Self { port, drops: udp_drops(port), table_lines, startup_end: now + STARTUP_PERIOD }
+        Self { drops: udp_drops(target.group.port()), target, table_lines, startup_end: now + STARTUP_PERIOD }
     }
 
     /// Returns the problem that has occurred since the previous check, if any.
     pub(super) fn check(&mut self, now: Time) -> Option<Problem> {
         let previous = (self.drops, self.table_lines);
-        self.drops = udp_drops(self.port);
+        self.drops = udp_drops(self.target.group.port());
         if now < self.startup_end {
             self.table_lines = lines(IPVS).count();
         }
         let daemons = Client::open().ok().and_then(|mut client| client.daemons().ok());
-        if !daemons.iter().flatten().any(|daemon| daemon.role == DaemonRole::Backup) {
+        let mut receivers = daemons.iter().flatten().filter(|daemon| daemon.role == DaemonRole::Backup);
+        if !receivers.any(|receiver| self.target.reaches(receiver)) {
             Some(Problem::NoReceiver)
         } else if self.drops > previous.0 {
             Some(Problem::Drops)

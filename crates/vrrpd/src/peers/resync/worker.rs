@@ -249,7 +249,9 @@ impl Worker {
         let condition = if let Some(error) = sending.and_then(|s| s.error.clone()) {
             Condition::Down(error)
         } else if receiving.is_some_and(|r| !r.has_receiver) {
-            Condition::Down("the kernel's backup sync daemon is not running".to_owned())
+            Condition::Down(
+                "the kernel's backup sync daemon is not running, or has other settings".to_owned(),
+            )
         } else {
             match peers.iter().map(|(_, progress)| *progress).min() {
                 Some(Progress::Complete) => receiving.map_or(Condition::InSync, Receiving::condition),
