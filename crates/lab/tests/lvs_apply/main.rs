@@ -9,6 +9,7 @@ mod differences;
 mod editor;
 mod files;
 mod installation;
+mod names;
 mod obstacles;
 mod paths;
 mod released_json;

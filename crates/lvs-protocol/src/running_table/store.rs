@@ -182,6 +182,16 @@ impl Store {
         Ok(())
     }
 
+    /// Changes the stored table under the lock, without touching the kernel. The daemon applies that at its next request.
+    pub fn edit(&mut self, change: impl FnOnce(&mut RunningTable)) -> Result<(), WriteError> {
+        let access = self.lock().map_err(WriteError::Io)?;
+        let Some(before) = self.read().map_err(WriteError::Io)? else { return Ok(()) };
+
+        let mut running = before.clone();
+        change(&mut running);
+        if running == before { Ok(()) } else { self.write(&running, &access) }
+    }
+
     /// Deletes the table, unless its daemon runs. Returns true if it was deleted.
     pub fn discard(&self) -> io::Result<bool> {
         let Some(_claim) = self.lock_file(SharedFile::DaemonLock, Duration::ZERO)? else { return Ok(false) };

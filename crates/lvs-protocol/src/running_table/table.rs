@@ -221,6 +221,21 @@ impl RunningTable {
         Ok(dropped)
     }
 
+    /// Adds the services and servers of the loaded file that its load has skipped. All unsaved edits stay, also deletions.
+    pub fn add_skipped_rules(&mut self, in_file: Table) {
+        let (mut table, mut saved) = (self.table(), parse_rules(&self.saved));
+        let mut skipped = in_file.clone();
+        skipped.services.retain(|key, entry| {
+            let Some(loaded) = saved.services.get(key) else { return true };
+            entry.servers.retain(|server, _| !loaded.servers.contains_key(server));
+            table.services.contains_key(key)
+        });
+
+        add_missing(&mut table, skipped);
+        add_missing(&mut saved, in_file);
+        (self.rules, self.saved) = (rule_text(&table), rule_text(&saved));
+    }
+
     /// Splits a file's table into the services that are running or were saved, and the new ones. A save has new services if
     /// other programs have added them, because `-S` prints those too.
     fn split_off_new_services(&self, in_file: &Table) -> (Table, Table) {

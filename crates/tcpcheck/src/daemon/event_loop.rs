@@ -25,6 +25,7 @@ use super::check_outcomes::patient_checks::PatientChecks;
 use super::drains::sharing::Sharing;
 use super::rules::checksums::ChecksumPublisher;
 use super::rules::compare_rules_file::RulesFileReader;
+use super::rules::retry_names::NameRetry;
 use crate::allowed_scripts::Programs;
 use crate::compat::dump;
 use crate::config::run_file;
@@ -51,6 +52,7 @@ const SCRIPTS: u64 = FIRST_CALLER_TOKEN + 2;
 const STOP_PIPE: u64 = FIRST_CALLER_TOKEN + 3;
 pub(super) const RULES_FILE: u64 = FIRST_CALLER_TOKEN + 4;
 pub(super) const RELAYS: u64 = FIRST_CALLER_TOKEN + 5;
+pub(super) const NAMES: u64 = FIRST_CALLER_TOKEN + 6;
 
 /// The delay before a failed write of a state file is retried. A full disk may have space again by then.
 pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -76,6 +78,7 @@ pub(crate) struct Daemon {
     /// The running table, with `--rules`.
     pub(super) rules: Option<Rules>,
     pub(super) rules_file: RulesFileReader,
+    pub(super) name_retry: NameRetry,
     pub(super) checksums: ChecksumPublisher,
     pub(super) debounce: Debounce,
     pub(super) notify: Notifications,
@@ -137,13 +140,7 @@ impl Daemon {
         }
         engine.watch(&runtime, RUNTIME_EVENTS, Interest::Read)?;
 
-        let stop_pipe = pid1_init::take_stop_pipe();
-        if let Some(pipe) = &stop_pipe {
-            engine.watch(pipe, STOP_PIPE, Interest::Read)?;
-            // The pipe also reports the parent's death. That signal would come too early, and can look like a stop request.
-            nix::sys::prctl::set_pdeathsig(None)?;
-        }
-
+        let stop_pipe = Self::watch_stop_pipe(&engine)?;
         let announcer =
             args.announce.as_deref().map(Announcer::open).transpose().map_err(io::Error::other)?;
         let passive = table
@@ -166,6 +163,7 @@ impl Daemon {
             table,
             rules,
             rules_file: RulesFileReader::default(),
+            name_retry: NameRetry::Idle,
             debounce: Debounce::default(),
             notify,
             runtime,
@@ -186,6 +184,16 @@ impl Daemon {
             programs: Arc::default(),
             stop: false,
         })
+    }
+
+    fn watch_stop_pipe(engine: &Engine) -> io::Result<Option<OwnedFd>> {
+        let stop_pipe = pid1_init::take_stop_pipe();
+        if let Some(pipe) = &stop_pipe {
+            engine.watch(pipe, STOP_PIPE, Interest::Read)?;
+            // The pipe also reports the parent's death. That signal would come too early, and can look like a stop request.
+            nix::sys::prctl::set_pdeathsig(None)?;
+        }
+        Ok(stop_pipe)
     }
 
     fn socket_path(args: &WatchArgs, table: Option<&KernelTable>) -> io::Result<Option<PathBuf>> {
@@ -246,6 +254,7 @@ impl Daemon {
                 self.changes_due(),
                 self.rules.as_ref().and_then(Rules::edits_due),
                 self.rules_file.deadline(),
+                self.name_retry.deadline(),
                 self.table.as_ref().map(|t| t.next_resync),
                 self.notify.deadline(),
                 self.local_vips.as_ref().and_then(LocalVips::deadline),
@@ -317,6 +326,9 @@ impl Daemon {
         if self.rules_file.deadline().is_some_and(|due| due <= now) {
             self.finish_file_comparison(now);
         }
+        if self.name_retry.deadline().is_some_and(|due| due <= now) {
+            self.retry_names(now);
+        }
         if self.table.as_ref().is_some_and(|table| table.next_resync <= now) {
             match self.rules {
                 Some(_) => self.resync_under_lock(now),
@@ -337,6 +349,7 @@ impl Daemon {
             ADDRESSES => self.addresses_changed(),
             SCRIPTS => self.notify.reap(clock::now()),
             RULES_FILE => self.finish_file_comparison(clock::now()),
+            NAMES => self.finish_name_retry(clock::now()),
             RELAYS => self.receive_drains(clock::now()),
             STOP_PIPE => {
                 log::info!("keepalived is shutting down: stopping");
@@ -347,7 +360,7 @@ impl Daemon {
     }
 
     /// Handles all pending signals, control requests and reload results.
-    fn handle_runtime_events(&mut self) {
+    pub(super) fn handle_runtime_events(&mut self) {
         while let Some(call) = self.runtime.next(clock::now()) {
             match call {
                 DaemonEvent::Signal(signal) => self.handle_signal(signal),

@@ -32,6 +32,7 @@ use lvs_protocol::running_table::Store;
 use lvs_protocol::sysctl_command::set_permanently;
 
 use super::args::WatchArgs;
+use super::rules::retry_names::NameRetry;
 use super::save_and_restore::load_saved_state;
 use super::{Daemon, dry_run};
 use crate::allowed_scripts::Programs;
@@ -62,6 +63,7 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
     let (rules, parsed) = load(args)?;
     print_warnings(&args.warnings(&parsed));
+    let has_bad_rules = parsed.is_table && parsed.findings.iter().any(|d| d.severity == Severity::Error);
     let (dump_files, (mut config, findings)) = (DumpFiles::of(&parsed), parsed.into());
     if let Err(e) = config::enter_namespace_of(&config) {
         print_error("tcpcheck", e);
@@ -86,7 +88,16 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
         dry_run::print(args, config, saved_state, &found, Results::stream())?;
         return Ok(0);
     }
-    watch(args, config, loaded, KnownFindings::of(&findings), dump_files, drains, rules)
+    let file = LoadedFile { loaded, findings: KnownFindings::of(&findings), dump_files, has_bad_rules };
+    watch(args, config, file, drains, rules)
+}
+
+/// What the daemon keeps of its file, apart from the configuration.
+struct LoadedFile {
+    loaded: LoadedConfig,
+    findings: KnownFindings,
+    dump_files: DumpFiles,
+    has_bad_rules: bool,
 }
 
 /// Loads the configuration. With `--rules`, it also claims the running table, except in a dry run.
@@ -135,9 +146,7 @@ pub(crate) fn read_host_services() -> HostServices {
 fn watch(
     args: &WatchArgs,
     mut config: Config,
-    loaded: LoadedConfig,
-    findings: KnownFindings,
-    dump_files: DumpFiles,
+    LoadedFile { loaded, findings, dump_files, has_bad_rules }: LoadedFile,
     drains: Option<DrainFile>,
     rules: Option<Rules>,
 ) -> anyhow::Result<u8> {
@@ -186,6 +195,9 @@ fn watch(
     let mut daemon = Daemon::new(monitor, table, rules, notify, args.clone(), seed)?;
     (daemon.loaded_config, daemon.known_findings, daemon.dump_files) = (Some(loaded), findings, dump_files);
     daemon.running_options = RunningOptions::of_this_process(WatchArgs::DAEMON, args.compatibility());
+    if has_bad_rules {
+        daemon.name_retry = NameRetry::Due(now);
+    }
     daemon.set_programs(programs);
     daemon.execute(commands);
 

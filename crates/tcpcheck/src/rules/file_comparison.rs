@@ -1,8 +1,8 @@
 //! Compares the rules file with the running table.
 
 use lvs_core::conf::schema::Tool;
-use lvs_core::rule::NoNames;
 use lvs_core::runtime::loaded_config::LoadedConfig;
+use lvs_core::sys::resolver::System;
 use lvs_protocol::running_table::{RunningTable, Save};
 
 /// How the rules file relates to the running table.
@@ -19,7 +19,8 @@ impl FileComparison {
     /// Reads the file. Call it outside the event loop.
     pub(crate) fn read(running: &RunningTable) -> Self {
         let loaded = LoadedConfig::read(running.file.as_ref(), Tool::Tcpcheck);
-        let Some(in_file) = running.read_file(&NoNames) else { return Self::without_file(running) };
+        // The host names keep the addresses of the last load, so a status request does not wait for DNS each time.
+        let Some(in_file) = running.read_file(&System) else { return Self::without_file(running) };
         Self {
             unsaved_changes: running.edits_missing_from(&in_file).len(),
             loaded: running.is_loaded(&in_file).then_some(loaded),

@@ -169,6 +169,8 @@ fn merge_at_start(
     });
     match merged {
         Ok(file) => Ok(file),
+        // After any other status than that of a usage error, systemd starts the daemon again.
+        Err(why) if running.rules().is_empty() && why.is::<rules_file::Unresolved>() => Err(why),
         Err(why) if running.rules().is_empty() => Err(UsageError(why.to_string()).into()),
         Err(why) => {
             notes.push((Level::Error, format!("continuing with the running table: {why}")));

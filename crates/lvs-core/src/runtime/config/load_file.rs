@@ -9,7 +9,7 @@ use super::host_id::env;
 use crate::compatibility::Compatibility;
 use crate::conf::schema::Tool;
 use crate::conf::{self, Config, Diag, Env, MAX_FILE_BYTES, Parsed, RegexValidator};
-use crate::sys::resolver::System;
+use crate::sys::resolver::per_load::Lookups;
 use crate::table_file::as_config;
 use crate::text::lossy;
 
@@ -42,7 +42,7 @@ pub fn load_as(
 ) -> io::Result<Parsed> {
     let text = read_up_to(MAX_FILE_BYTES, Path::new(path)).map_err(io::Error::other)?;
     if tool != Tool::Vrrpd {
-        if let Some(parsed) = as_config::parse(compatibility, path, &text, &System) {
+        if let Some(parsed) = as_config::parse(compatibility, path, &text, &Lookups::default()) {
             return Ok(parsed);
         }
     }

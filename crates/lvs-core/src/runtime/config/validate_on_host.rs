@@ -21,7 +21,7 @@ use crate::runtime::firewall;
 use crate::runtime::scripts::accounts::Accounts;
 use crate::runtime::scripts::job::ScriptPolicy;
 use crate::runtime::scripts::script_warnings;
-use crate::sys::resolver::System;
+use crate::sys::resolver::per_load::Lookups;
 use crate::sys::sysctl::{self, Key};
 use crate::table_file::as_config;
 use crate::table_findings::{Located, warnings};
@@ -87,7 +87,7 @@ fn validate(
     loader: &mut dyn Loader,
     regex: Option<RegexValidator>,
 ) -> (Config, Vec<Diag>) {
-    if let Some(parsed) = as_config::parse(compatibility, name, text, &System) {
+    if let Some(parsed) = as_config::parse(compatibility, name, text, &Lookups::default()) {
         return parsed.into();
     }
     let mut disk = Disk::default();

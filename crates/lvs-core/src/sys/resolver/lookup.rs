@@ -27,10 +27,12 @@ pub struct System;
 
 type Cache<K, V> = LazyLock<Mutex<HashMap<K, Option<V>>>>;
 
+/// The latest address of each host name that this process has looked up.
+pub(super) static HOSTS: Cache<String, Ipv4Addr> = LazyLock::new(Mutex::default);
+
 impl rule::Names for System {
     fn host(&self, name: &str) -> Option<Ipv4Addr> {
-        static CACHE: Cache<String, Ipv4Addr> = LazyLock::new(Mutex::default);
-        cached(&CACHE, name.to_owned(), || host(name))
+        cached(&HOSTS, name.to_owned(), || host(name))
     }
 
     fn port(&self, name: &str, protocol: Protocol) -> Option<u16> {
@@ -44,16 +46,29 @@ fn cached<K: Eq + Hash, V: Copy>(
     key: K,
     lookup: impl FnOnce() -> Option<V>,
 ) -> Option<V> {
-    *cache.lock().ok()?.entry(key).or_insert_with(lookup)
+    if let Some(known) = cache.lock().ok()?.get(&key) {
+        return *known;
+    }
+
+    // A slow lookup must not hold up the other threads.
+    let value = lookup();
+    *cache.lock().ok()?.entry(key).or_insert(value)
 }
 
 /// Returns the first IPv4 address of a host. Blocks on the resolver.
 pub fn host(name: &str) -> Option<Ipv4Addr> {
-    let mut all = (name, 0).to_socket_addrs().ok()?;
-    all.find_map(|a| match a {
-        SocketAddr::V4(v4) => Some(*v4.ip()),
-        SocketAddr::V6(_) => None,
-    })
+    addresses(name).first().copied()
+}
+
+/// Returns all IPv4 addresses of a host. Blocks on the resolver.
+pub(super) fn addresses(name: &str) -> Vec<Ipv4Addr> {
+    let mut addresses = Vec::new();
+    for address in (name, 0).to_socket_addrs().into_iter().flatten() {
+        if let SocketAddr::V4(address) = address {
+            addresses.push(*address.ip());
+        }
+    }
+    addresses
 }
 
 /// Returns the name of an address. Blocks on the resolver.

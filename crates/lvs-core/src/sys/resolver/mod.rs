@@ -4,5 +4,6 @@
 
 pub mod batch;
 mod lookup;
+pub(crate) mod per_load;
 
 pub use lookup::{System, ask_getent, host, port};

@@ -21,6 +21,7 @@ use lvs_protocol::running_table::Store;
 
 use super::Daemon;
 use super::rules::checksums::ChecksumPublisher;
+use super::rules::retry_names::NameRetry;
 use crate::allowed_scripts::Programs;
 use crate::config::notices;
 use crate::config::options::Options;
@@ -179,6 +180,7 @@ impl Daemon {
         let mut drain_file = None;
         if let Some(input) = input {
             (self.loaded_config, drain_file) = (Some(input.loaded), input.drain_file);
+            self.name_retry = NameRetry::Idle;
             if let Some((args, options)) = input.new_options.map(|boxed| *boxed) {
                 self.checksums = ChecksumPublisher::new(&args);
                 (self.args, self.running_options) = (args, Some(options));

@@ -2,4 +2,5 @@
 
 pub(super) mod checksums;
 pub(super) mod compare_rules_file;
+pub(super) mod retry_names;
 mod running_table;

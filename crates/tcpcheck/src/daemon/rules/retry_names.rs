@@ -1,0 +1,137 @@
+//! Adds the rules that a start has skipped because their host names did not resolve, as at a boot without DNS.
+//!
+//! Each attempt runs on a background thread. The attempts end when all names have resolved, or with a successful reload.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::mpsc::TryRecvError;
+use std::time::Duration;
+
+use lvs_core::conf::schema::Tool;
+use lvs_core::conf::{self, Severity};
+use lvs_core::internal::Lookups;
+use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::runtime::loaded_config::LoadedConfig;
+use lvs_core::sys::file;
+use lvs_core::sys::poll::Interest;
+use lvs_core::sys::process::background_task::Background;
+use lvs_core::table_file::TableFile;
+use lvs_core::time::Time;
+use lvs_protocol::running_table::Store;
+
+use crate::daemon::Daemon;
+use crate::daemon::event_loop::NAMES;
+
+const STACK_BYTES: usize = 1 << 20;
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The state of the attempts.
+#[derive(Default)]
+pub(in crate::daemon) enum NameRetry {
+    #[default]
+    Idle,
+    Due(Time),
+    Running(Background<Outcome>),
+}
+
+/// The result of one attempt.
+pub(in crate::daemon) enum Outcome {
+    /// A name has failed again, or the file could not be used.
+    Incomplete,
+    /// The file has no errors any longer.
+    Complete,
+    /// The errors that remain have another cause.
+    OtherErrors,
+}
+
+impl NameRetry {
+    pub(in crate::daemon) fn deadline(&self) -> Option<Time> {
+        let Self::Due(due) = self else { return None };
+        Some(*due)
+    }
+}
+
+struct Attempt {
+    path: String,
+    /// The file as the daemon has loaded it. An edit that nobody has applied must not be loaded here.
+    loaded: Option<LoadedConfig>,
+    has_running_table: bool,
+    services_of_others: BTreeSet<ServiceKey>,
+}
+
+impl Attempt {
+    fn run(&self) -> Option<Outcome> {
+        let path = Path::new(&self.path);
+        if !path.is_file() {
+            return Some(Outcome::OtherErrors);
+        }
+        let before = if self.has_running_table { Some(Store::read_existing().ok()??) } else { None };
+        let text = conf::decode(&file::read(path).ok()?);
+        if self.loaded != Some(LoadedConfig::read(path, Tool::Tcpcheck)) {
+            return None;
+        }
+
+        let names = Lookups::of_unknown_hosts();
+        let mut parsed = TableFile::parse(&self.path, &text, &names);
+        parsed.table.services.retain(|key, _| !self.services_of_others.contains(key));
+
+        if let Some(before) = before {
+            let mut is_usable = false;
+            let edited = Store::create().ok()?.edit(|running| {
+                is_usable = running.has_same_save_as(&before) && !running.is_cleared();
+                if is_usable {
+                    running.add_skipped_rules(parsed.table);
+                }
+            });
+            if edited.is_err() || !is_usable {
+                return None;
+            }
+        }
+
+        if names.has_failed() {
+            return None;
+        }
+        let has_errors = parsed.findings.iter().any(|finding| finding.severity == Severity::Error);
+        Some(if has_errors { Outcome::OtherErrors } else { Outcome::Complete })
+    }
+}
+
+impl Daemon {
+    /// Starts an attempt.
+    pub(in crate::daemon) fn retry_names(&mut self, now: Time) {
+        let attempt = Attempt {
+            path: self.args.config.clone(),
+            loaded: self.loaded_config.clone(),
+            has_running_table: self.rules.is_some(),
+            services_of_others: self
+                .table
+                .iter()
+                .flat_map(|table| table.owner.services_of_others())
+                .collect(),
+        };
+
+        let work =
+            Background::spawn("names", STACK_BYTES, move || attempt.run().unwrap_or(Outcome::Incomplete));
+        let watched = work.and_then(|work| self.engine.watch(&work, NAMES, Interest::Read).map(|()| work));
+        self.name_retry = watched.map_or(NameRetry::Due(now + RETRY_INTERVAL), NameRetry::Running);
+    }
+
+    /// Applies what an attempt has found, and schedules the next one.
+    pub(in crate::daemon) fn finish_name_retry(&mut self, now: Time) {
+        let NameRetry::Running(work) = &self.name_retry else { return };
+        self.name_retry = match work.value() {
+            Err(TryRecvError::Empty) => return,
+            Err(TryRecvError::Disconnected) | Ok(Outcome::Incomplete) => NameRetry::Due(now + RETRY_INTERVAL),
+            Ok(Outcome::OtherErrors) => NameRetry::Idle,
+            Ok(Outcome::Complete) => {
+                log::info!("all host names of {} have resolved", self.args.config);
+                if self.rules.is_none() {
+                    self.runtime.request_reload(None);
+                    self.handle_runtime_events();
+                }
+                NameRetry::Idle
+            }
+        };
+        self.apply_stored_edits(now);
+    }
+}
