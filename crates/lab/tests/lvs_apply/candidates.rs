@@ -60,13 +60,12 @@ pub(crate) fn repeat_run(host: &Host, options: &str, status: &str) -> Option<Run
 #[test]
 fn every_correct_change_passes() {
     let skipped = ["nat_firewall_marks", "drop_in", "tests_that_cannot_run", "active_active"];
-    let filters = skipped.into_iter().flat_map(|name| ["--skip", name]).chain(["correct_changes::"]);
-    repeat_tests(VARIABLE, &Vec::from_iter(filters));
+    repeat_tests(VARIABLE, &["correct_changes::"], &skipped);
 }
 
 #[test]
 fn every_slip_is_refused() {
-    repeat_tests(VARIABLE, &["slips::recommended_setup", "slips::ipv6", "obstacles::force_does_not"]);
+    repeat_tests(VARIABLE, &["slips::recommended_setup", "slips::ipv6", "obstacles::force_does_not"], &[]);
 }
 
 #[test]

@@ -53,12 +53,28 @@ pub(crate) fn apply_twice(host: &Host) -> Run {
 }
 
 /// Runs some of this program's tests again, with a variable that changes what [`lvs_apply`] does.
-pub(crate) fn repeat_tests(variable: &str, filters: &[&str]) {
-    let mut tests = Command::new(env::current_exe().expect("this program"));
-    let output = tests.args(filters).env(variable, "1").output().expect("the tests");
+///
+/// Each of the `filters` and of the `skipped` ones must match a test, so that a rename cannot drop any silently.
+pub(crate) fn repeat_tests(variable: &str, filters: &[&str], skipped: &[&str]) {
+    let run = |args: &[&str]| {
+        let mut tests = Command::new(env::current_exe().expect("this program"));
+        let output = tests.args(args).env(variable, "1").output().expect("the tests");
+        let text = String::from_utf8_lossy(&output.stdout).into_owned();
+        assert!(output.status.success(), "{text}");
+        text
+    };
 
-    let text = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success() && !text.contains(" 0 passed"), "{text}");
+    let selected = run(&[&["--list"], filters].concat());
+    for name in skipped {
+        assert!(selected.contains(name), "there is no test {name} to skip");
+    }
+
+    let skips = skipped.iter().flat_map(|name| ["--skip", name]);
+    let text = run(&Vec::from_iter(skips.chain(filters.iter().copied())));
+    for filter in filters {
+        let has_passed = text.lines().any(|line| line.contains(filter) && line.ends_with(" ok"));
+        assert!(has_passed, "no test matches {filter}: {text}");
+    }
 }
 
 impl Run {

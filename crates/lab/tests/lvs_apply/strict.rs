@@ -177,5 +177,5 @@ fn interrupted_diagnosis_fails_and_can_be_repeated() {
 /// plain, because some have a server without the VIP or an unchanged director with a critical problem, which it refuses too.
 #[test]
 fn every_correct_change_passes() {
-    repeat_tests(STRICT_VARIABLE, &["correct_changes::", "--skip", "nat_firewall_marks"]);
+    repeat_tests(STRICT_VARIABLE, &["correct_changes::"], &["nat_firewall_marks"]);
 }
