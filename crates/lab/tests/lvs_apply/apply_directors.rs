@@ -13,12 +13,17 @@ use crate::files::{Setup, VIP, leaves_etc_alone};
 /// A stand-in for ssh, whose host is the PID of a lab host.
 const SSH: &str = "#!/bin/sh\nexec nsenter --target \"$3\" --all sh -c \"$4\"\n";
 
-/// Runs the script, and returns whether it has succeeded and what it has printed.
+/// A stand-in for RHEL's sudo, for a user who may run only lvs-apply.
+const SUDO: &str = "#!/bin/sh\ncase $2 in /*/lvs-apply) shift; exec \"$@\";; esac\nexit 1\n";
+
+/// Runs the script as a user who needs sudo, and returns whether it has succeeded and what it has printed.
 fn apply(rules: &str, directors: [&Host; 2]) -> (bool, String) {
     let directory = std::env::temp_dir().join(format!("ssh-{}", directors[0].pid()));
     fs::create_dir_all(&directory).expect("a directory");
-    fs::write(directory.join("ssh"), SSH).expect("a script");
-    fs::set_permissions(directory.join("ssh"), fs::Permissions::from_mode(0o755)).expect("a mode");
+    for (name, script) in [("ssh", SSH), ("sudo", SUDO), ("id", "#!/bin/sh\necho 1000\n")] {
+        fs::write(directory.join(name), script).expect("a script");
+        fs::set_permissions(directory.join(name), fs::Permissions::from_mode(0o755)).expect("a mode");
+    }
     fs::write(directory.join("rules"), rules).expect("a file");
 
     let commands = bin("lvs-apply").with_file_name("");
@@ -46,6 +51,12 @@ fn file_must_pass_on_all_directors_and_reaches_the_master_last() {
         leaves_etc_alone(master, || leaves_etc_alone(backup, || apply(&rules, [master, backup])));
     assert!(!has_succeeded && said.contains("no director is changed"), "{said}");
     backup.ok("ip route delete unreachable 10.0.0.3");
+
+    let (has_succeeded, said) = apply(&cluster.files.with_servers(&[1]).rules(), [master, backup]);
+    assert!(
+        !has_succeeded && said.contains("apply-directors.sh --yes") && !said.contains("--rules"),
+        "{said}"
+    );
 
     let order = [backup, master].map(|host| format!("Applying on {}", host.pid()));
     cluster.without_failed_request(|| {
