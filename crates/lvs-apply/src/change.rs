@@ -106,6 +106,10 @@ fn describe_difference(difference: &Difference) -> (Kind, String) {
         Difference::AddedInstance(name) => return (Kind::Added, format!("instance {name}")),
         Difference::RemovedInstance(name) => return (Kind::Removed, format!("instance {name}")),
         Difference::Named { subject, setting, old, new } => format!("{subject}: {setting} {old} to {new}"),
+        Difference::Option { name, old, new, services: Some(count @ 2..) } => {
+            format!("{name} {old} to {new}, for all {count} services")
+        }
+        Difference::Option { name, old, new, .. } => format!("{name} {old} to {new}"),
         Difference::Other(subject) => format!("other settings of {subject}"),
         Difference::NotCompared(daemon) => {
             format!("other settings of {daemon}, if any: the running one is of another release")

@@ -11,6 +11,7 @@ use lvs_core::runtime::cli::WaitError;
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
 use lvs_protocol::options_file::QueryError;
+use lvs_protocol::running_table::WriteError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -42,8 +43,12 @@ pub(crate) enum CommandError {
     NoDirector,
     #[error("the reload would fail: {}\nhelp: correct the file", .0.join("\n"))]
     Rejected(Vec<String>),
-    #[error("a file has changed during the tests\nhelp: repeat the command once the edit is finished")]
+    #[error(
+        "a file or the running table has changed during the tests\nhelp: repeat the command once the edit is finished"
+    )]
     Edited,
+    #[error("cannot drop the unsaved edits: {0}")]
+    EditsKept(#[from] WriteError),
     #[error(transparent)]
     Candidate(#[from] CandidateError),
     #[error(transparent)]

@@ -29,6 +29,7 @@ pub(crate) fn server(last: u8) -> Server {
         checks: vec![Check {
             what: format!("connect to {address}"),
             digest: last.into(),
+            only_connects: true,
             health: Health::Passes,
         }],
     }

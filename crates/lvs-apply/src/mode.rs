@@ -16,6 +16,9 @@ pub(crate) struct Mode {
     pub force: bool,
     #[arg(skip)]
     pub origin: Origin,
+    /// True for `--edit`.
+    #[arg(skip)]
+    pub has_editor: bool,
 }
 
 /// Where the tested files come from. Each variant needs more confirmations than the one before.

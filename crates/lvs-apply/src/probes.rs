@@ -1,8 +1,9 @@
-//! Runs the tests that send packets, by means of rs-prep.
+//! Runs the tests that send packets, by means of rs-prep, and reads the firewall.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use lvs_core::runtime::firewall::{Ruleset, rulesets};
 use lvs_core::sys::clock;
 use lvs_protocol::paths::{Observation, Path, PathQuery, PathReport};
 
@@ -11,7 +12,7 @@ use crate::director::Director;
 use crate::new_paths::{self, Marks};
 use crate::verdicts::coverage::Coverage;
 use crate::verdicts::paths::{self, Observations, ProbedServers};
-use crate::verdicts::{Verdict, marks, vip_unused};
+use crate::verdicts::{Verdict, firewall, marks, vip_unused};
 
 /// No probe of a VIP starts later than this after the first. One takes up to 4 s, so the tests end within 10 s.
 const PROBE_PERIOD: Duration = Duration::from_secs(5);
@@ -22,6 +23,15 @@ pub(crate) fn test_new_vips(director: &Director, coverage: &Coverage) -> Vec<Ver
     let lines: Vec<_> = vips.iter().map(|vip| vip_unused::probe_arguments(vip)).collect();
     let answers = commands::read_all("rs-prep", &lines, clock::now() + PROBE_PERIOD);
     vip_unused::evaluate(director, &Vec::from_iter(vips.into_iter().zip(answers)))
+}
+
+pub(crate) fn test_firewall(director: &Director) -> Vec<Verdict> {
+    let ports = firewall::new_ports(director);
+    if ports.is_empty() {
+        return Vec::new();
+    }
+
+    firewall::evaluate(&ports, rulesets().map(|listed| Ruleset::parse(&listed)).as_ref())
 }
 
 /// Probes the new paths, and then the controls of those that have failed. Each round takes up to 4 s.

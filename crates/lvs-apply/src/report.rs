@@ -1,15 +1,17 @@
 //! The result of a run, as JSON and as text.
 
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 use lvs_core::shell;
 use lvs_protocol::plan::{Obstacle, UnsavedEdits};
 use serde::Serialize;
 
+use crate::candidates::CandidateError;
 use crate::change::Change;
 use crate::commands::CommandError;
 use crate::mode::{Mode, Origin};
-use crate::verdicts::{Level, Verdict};
+use crate::verdicts::{Level, Verdict, enumerate};
 
 /// How a run has ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -60,6 +62,9 @@ pub(crate) struct Report {
     /// The files that the candidates have replaced.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub installed: Vec<PathBuf>,
+    /// The files that the candidates of a dry run would replace.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub would_install: Vec<PathBuf>,
     /// The command that applies the replaced files again.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub undo: Option<String>,
@@ -68,6 +73,15 @@ pub(crate) struct Report {
     pub copies: Vec<PathBuf>,
     #[serde(skip)]
     pub origin: Origin,
+    /// True if `--edit` and `--rules` work on this host.
+    #[serde(skip)]
+    pub has_editable_rules: bool,
+    /// The directors that differ from this one after the change.
+    #[serde(skip)]
+    pub differing_directors: Vec<IpAddr>,
+    /// True if a failed installation could not be undone.
+    #[serde(skip)]
+    pub is_not_restored: bool,
 }
 
 impl Report {
@@ -86,15 +100,17 @@ impl Report {
         }
     }
 
-    pub(crate) fn finish(&mut self, result: Result<Status, CommandError>) {
-        self.status = match &result {
+    pub(crate) fn finish(&mut self, result: &Result<Status, CommandError>) {
+        self.status = match result {
             Ok(_) if self.diagnosis.iter().any(Verdict::has_failed) => Status::Unhealthy,
             Ok(status) => *status,
             Err(CommandError::Invalid(_)) if !self.changed => Status::Invalid,
             Err(CommandError::Candidate(e)) if e.is_invalid_input() => Status::Invalid,
             Err(_) => Status::Failed,
         };
-        self.errors.extend(result.err().map(|error| error.to_string()));
+        self.is_not_restored =
+            matches!(result, Err(CommandError::Candidate(CandidateError::NotRestored { .. })));
+        self.errors.extend(result.as_ref().err().map(ToString::to_string));
     }
 
     pub(crate) fn has_failed_test(&self) -> bool {
@@ -124,18 +140,36 @@ impl Report {
         for Obstacle { reason, command } in &self.obstacles {
             text += &format!("{reason}\nhelp: {condition}{command}\n");
         }
-        text += self.candidates_text().unwrap_or(self.result_text());
+        if self.status == Status::Applied && !self.differing_directors.is_empty() {
+            text += &format!("Applied here. Now change {}.\n", enumerate(&self.differing_directors));
+        } else {
+            text += self.candidates_text().unwrap_or(self.result_text());
+        }
         if let (Status::Unhealthy | Status::Failed, Some(command)) = (self.status, &self.undo) {
             text += &format!("help: to go back: {command}\n");
         }
-        if let Some(UnsavedEdits { file, rules }) = &self.unsaved_edits {
-            text += &section(&format!("The running table has unsaved edits, which {file} lacks:"), rules);
-            text += &format!(
-                "help: to keep them: ipvsctl save; to drop them: ipvsctl apply --prune {}\n",
-                shell::word(file)
-            );
+        text + &self.unsaved_edits_text()
+    }
+
+    fn unsaved_edits_text(&self) -> String {
+        let Some(UnsavedEdits { file, rules }) = &self.unsaved_edits else { return String::new() };
+        // The list of changes has them already.
+        if self
+            .changes
+            .iter()
+            .any(|change| matches!(change, Change::DroppedEdit(rule) if rules.contains(rule)))
+        {
+            return String::new();
         }
-        text
+
+        let path = shell::word(file);
+        let (keep, drop) = if self.has_editable_rules {
+            ("lvs-apply --edit", format!("lvs-apply --rules {path} --yes"))
+        } else {
+            ("ipvsctl save", format!("ipvsctl apply --prune {path}"))
+        };
+        section(&format!("The running table has unsaved edits, which {file} lacks:"), rules)
+            + &format!("help: to keep them: {keep}\nhelp: to drop them: {drop}\n")
     }
 
     /// Returns the conclusions that differ if the tested files are not the installed ones.
@@ -143,11 +177,11 @@ impl Report {
         let is_installed = !self.installed.is_empty();
         Some(match self.status {
             _ if self.origin == Origin::Installed => return None,
+            _ if self.is_not_restored => {
+                "The old files could not all be put back; 'lvs-apply -n' shows what is installed but not applied.\n"
+            }
             Status::Unchanged if is_installed => "The daemons already run this configuration.\n",
             Status::Refused if is_installed => "The change takes effect with the step above.\n",
-            Status::Refused if self.lacks_only_confirmation() => {
-                "Nothing was installed. If this is what you meant, add --yes.\n"
-            }
             Status::Refused | Status::Invalid => "Nothing was installed.\n",
             Status::Failed if !self.changed && !is_installed => "Nothing was installed.\n",
             Status::Failed if !is_installed => {

@@ -3,9 +3,11 @@
 use lvs_core::shell;
 use lvs_core::sys::output::{Results, print_error};
 
-use crate::candidates::{CandidateError, Candidates, Sources, journal, offers_another_edit};
+use crate::candidates::{self, Candidates, Sources, journal};
 use crate::commands::CommandError;
 use crate::mode::{Mode, Origin};
+use crate::next::{Commands, Next};
+use crate::prompt::{self, Answer};
 use crate::report::{Report, Status};
 use crate::steps;
 
@@ -18,6 +20,13 @@ pub(crate) enum Format {
 }
 
 impl Format {
+    /// Prints the changes and the tests. If the reload is then interrupted, the admin has seen what it was about.
+    fn print_findings(self, report: &Report) {
+        if self == Self::Text {
+            Results::print(&report.findings_text());
+        }
+    }
+
     /// Prints the end of a run.
     fn print(self, report: &Report) {
         if self == Self::Json {
@@ -40,7 +49,13 @@ impl Format {
 
 /// Tests and applies the files that were edited in place.
 pub(crate) fn on_installed_files(mode: Mode, format: Format) -> Report {
-    let report = test_and_apply(mode, None, format);
+    let mut report = new_report(Origin::Installed);
+    let tested = steps::test(mode, None, &mut report);
+    format.print_findings(&report);
+
+    let result = tested.and_then(|tested| steps::finish(&tested, mode, &mut report));
+    report.finish(&result);
+    report.has_editable_rules = report.unsaved_edits.is_some() && candidates::has_editable_rules();
     format.print(&report);
     report
 }
@@ -50,77 +65,103 @@ pub(crate) fn on_candidates(sources: &Sources, mode: Mode, format: Format) -> Re
     let mut candidates = match Candidates::copy(sources) {
         Ok(candidates) => candidates,
         Err(e) => {
-            let report = without_tests(Err(e), format);
+            let mut report = new_report(Origin::Copy);
+            format.print_findings(&report);
+            report.finish(&Err(e.into()));
             format.print(&report);
             return report;
         }
     };
 
-    let mode = Mode { strict: true, origin: candidates.origin(), ..mode };
-    let paths = Vec::from_iter(candidates.paths().iter().map(shell::path)).join(" and ");
+    let mode = Mode { strict: true, origin: candidates.origin(), has_editor: sources.is_edit(), ..mode };
     if candidates.are_originals() {
         // After an interruption, this is how the admin finds the change.
-        format.remark(&format!("Working on a copy: {paths}"));
+        format.remark(&format!("Working on a copy: {}", listed(&candidates)));
     }
 
     loop {
-        let mut report = match candidates.edit() {
-            Ok(()) if candidates.differ() || !sources.is_edit() => {
-                test_and_apply(mode, Some(&candidates), format)
-            }
-            result => without_tests(result, format),
-        };
-
-        let has_succeeded = report.status.exit_status() == 0;
-        let is_kept =
-            candidates.differ() && report.installed.is_empty() && (sources.is_edit() || !has_succeeded);
-        if !is_kept {
-            candidates.discard();
-            format.print(&report);
-            return report;
-        }
-
-        report.copies = candidates.paths();
-        format.print(&report);
-        if format == Format::Json {
-            return report;
-        }
-
-        let is_refused = matches!(report.status, Status::Refused | Status::Invalid);
-        if !(sources.is_edit() && is_refused && offers_another_edit()) {
-            let yes = if report.lacks_only_confirmation() || mode.yes { " --yes" } else { "" };
-            let needs_correction = is_refused && !report.lacks_only_confirmation();
-            let condition = if needs_correction { "once that is corrected" } else { "to go on" };
-            format.remark(&format!(
-                "The change is kept in {paths}\nhelp: {condition}: {}{yes}",
-                candidates.command()
-            ));
+        let edited = candidates.edit().map_err(CommandError::from);
+        if let Some(report) = (Round { candidates: &candidates, mode, format }).run(edited) {
             return report;
         }
     }
 }
 
-fn test_and_apply(mode: Mode, candidates: Option<&Candidates>, format: Format) -> Report {
-    let mut report = Report { origin: mode.origin, ..Report::default() };
-    let tested = steps::test(mode, candidates, &mut report);
-    // If the reload is interrupted, the admin has seen what it was about.
-    if format == Format::Text {
-        Results::print(&report.findings_text());
-    }
-
-    let result = tested.and_then(|tested| steps::finish(&tested, mode, &mut report));
-    report.finish(result);
-    report
-}
-
-/// Returns the report of a run that has no change to test, or that has failed before the tests.
-fn without_tests(result: Result<(), CandidateError>, format: Format) -> Report {
+fn new_report(origin: Origin) -> Report {
     let warnings = Vec::from_iter(journal::missing_step());
-    let mut report = Report { origin: Origin::Copy, warnings, ..Report::default() };
-    if format == Format::Text {
-        Results::print(&report.findings_text());
+    Report { origin, warnings, has_editable_rules: origin != Origin::Installed, ..Report::default() }
+}
+
+fn listed(candidates: &Candidates) -> String {
+    Vec::from_iter(candidates.paths().iter().map(shell::path)).join(" and ")
+}
+
+/// What happens between one edit and the next.
+struct Round<'a> {
+    candidates: &'a Candidates,
+    mode: Mode,
+    format: Format,
+}
+
+impl Round<'_> {
+    /// Returns the final report, or `None` if the admin wants to edit the copies again.
+    fn run(&self, edited: Result<(), CommandError>) -> Option<Report> {
+        let mut report = new_report(self.mode.origin);
+        let tested = edited.and_then(|()| steps::test(self.mode, Some(self.candidates), &mut report));
+        self.format.print_findings(&report);
+
+        let (result, tested) = match tested {
+            Ok(tested) => (steps::finish(&tested, self.mode, &mut report), Some(tested)),
+            Err(e) => (Err(e), None),
+        };
+        let mut next = self.conclude(&result, &mut report);
+
+        let question = next.prompt(self.mode).filter(|_| self.format == Format::Text);
+        match (question.map_or(Answer::Quit, prompt::ask), tested) {
+            (Answer::Edit, _) => return None,
+            // The tests do not run again, so the answer confirms only what the admin has read.
+            (Answer::Apply, Some(tested)) => {
+                let confirmed = Mode { yes: true, ..self.mode };
+                report.tests = report.tests.into_iter().map(|test| test.under(confirmed)).collect();
+                let result = steps::finish(&tested, confirmed, &mut report);
+                next = self.conclude(&result, &mut report);
+            }
+            (Answer::Apply | Answer::Quit, _) => {}
+        }
+
+        self.leave(next, &report);
+        Some(report)
     }
 
-    report.finish(result.map(|()| Status::Unchanged).map_err(CommandError::from));
-    report
+    /// Completes and prints the report.
+    fn conclude(&self, result: &Result<Status, CommandError>, report: &mut Report) -> Next {
+        report.finish(result);
+        let next = Next::after(report, result.as_ref().err(), self.mode);
+
+        let is_kept = next != Next::Done && self.candidates.differ();
+        report.copies = if is_kept { self.candidates.paths() } else { Vec::new() };
+        self.format.print(report);
+        next
+    }
+
+    /// Deletes the copies unless the report names them, and says how to go on.
+    fn leave(&self, next: Next, report: &Report) {
+        let is_kept = !report.copies.is_empty();
+        if !is_kept {
+            self.candidates.discard();
+        }
+        if self.format == Format::Json {
+            return;
+        }
+
+        if is_kept {
+            self.format.remark(&format!("The change is kept in {}", listed(self.candidates)));
+        }
+        let apply_copies = is_kept.then(|| self.candidates.command());
+        if let Some(hint) =
+            next.hint(self.mode, &Commands { apply_copies, edit: self.candidates.edit_command() })
+        {
+            self.format.remark(&format!("help: {hint}"));
+        }
+    }
 }

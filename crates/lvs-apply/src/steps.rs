@@ -1,6 +1,7 @@
 //! The steps of a run: test the changes, install and apply them, and with `--strict` diagnose the result.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::path::Path;
 use std::thread;
 use std::time::Duration;
@@ -8,10 +9,12 @@ use std::time::Duration;
 use lvs_core::runtime::cli::{Wait, WaitError};
 use lvs_core::runtime::config::addresses;
 use lvs_core::sys::clock;
+use lvs_protocol::checksums::Part;
 use lvs_protocol::doctor::Report as Diagnosis;
 use lvs_protocol::options_file::vrrpd_socket_name;
+use lvs_protocol::vrrpd::Report as VrrpStatus;
 
-use crate::candidates::{self, Candidates, Installation, journal};
+use crate::candidates::{self, Candidates, Installation};
 use crate::commands::{self, CommandError};
 use crate::director::Director;
 use crate::files::Files;
@@ -19,8 +22,8 @@ use crate::mode::Mode;
 use crate::report::{Report, Status};
 use crate::verdicts::coverage::Coverage;
 use crate::verdicts::paths::ProbedServers;
-use crate::verdicts::{Verdict, diagnosis, health, membership, scripts, service_vips};
-use crate::{compare, probes};
+use crate::verdicts::{self, Verdict, diagnosis, health, membership, scripts, service_vips, unused_checks};
+use crate::{compare, probes, unsaved_edits};
 
 /// The `keepalived` command needs a moment to start a daemon that the change has added.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,6 +40,25 @@ pub(crate) struct Tested<'a> {
     director: Director,
     files: Files,
     probed: ProbedServers,
+    /// The unsaved edits before the tests, if there are candidates.
+    known_edits: Vec<String>,
+}
+
+impl Tested<'_> {
+    /// Returns true if the plan drops unsaved edits that a reload alone would keep.
+    fn restores_table(&self) -> bool {
+        self.candidates.is_some_and(Candidates::has_rules) && self.director.services.unsaved_edits.is_some()
+    }
+
+    /// Returns true if unsaved edits are dropped only with a confirmation. A changed file of `--rules` replaces them.
+    fn protects_edits(&self) -> bool {
+        self.restores_table() || self.candidates.is_some_and(Candidates::are_edits)
+    }
+
+    /// Returns true if the admin has left the editor without a change.
+    fn is_unedited(&self, mode: Mode) -> bool {
+        mode.has_editor && !self.candidates.is_some_and(Candidates::differ)
+    }
 }
 
 /// Validates the files, and records the changes and the results of their tests in `report`.
@@ -45,11 +67,14 @@ pub(crate) fn test<'a>(
     candidates: Option<&'a Candidates>,
     report: &mut Report,
 ) -> Result<Tested<'a>, CommandError> {
-    report.warnings.extend(journal::missing_step());
     let files = Files::read()?;
+    let known_edits = if candidates.is_some() { unsaved_edits::read() } else { Vec::new() };
     let director = read_director(candidates.map(Candidates::directory))?;
-    let Director { services, vips, .. } = &director;
-    report.changes = compare::list(&director);
+    let mut tested = Tested { candidates, director, files, probed: ProbedServers::default(), known_edits };
+
+    let director = &tested.director;
+    let Director { services, vips, .. } = director;
+    report.changes = compare::list(director);
     report.unsaved_edits.clone_from(&services.unsaved_edits);
     for name in candidates.into_iter().flat_map(Candidates::unterminated) {
         report.tests.push(membership::unterminated(name).under(mode));
@@ -59,7 +84,7 @@ pub(crate) fn test<'a>(
         if !services.is_running && !vips.is_running {
             return Err(CommandError::NoDirector);
         }
-        return Ok(Tested { candidates, director, files, probed: ProbedServers::default() });
+        return Ok(tested);
     }
     report.obstacles = services.obstacle.iter().chain(&vips.obstacle).cloned().collect();
     report.warnings.extend(merge(&services.warnings, &vips.warnings));
@@ -71,17 +96,36 @@ pub(crate) fn test<'a>(
 
     let coverage = Coverage::of(&report.changes);
     let (mut verdicts, (of_paths, probed)) = concurrently(
-        || probes::test_new_vips(&director, &coverage),
-        || probes::test_paths(&director, &coverage),
+        || probes::test_new_vips(director, &coverage),
+        || probes::test_paths(director, &coverage),
     );
-    verdicts.extend(service_vips::evaluate(&director));
-    verdicts.extend(health::evaluate(&director, &coverage.services, &probed));
-    verdicts.extend(membership::evaluate(&director, mode.origin));
+    verdicts.extend(service_vips::evaluate(director));
+    verdicts.extend(health::evaluate(director, &coverage.services, &probed));
+    verdicts.extend(membership::evaluate(director, mode.origin));
     verdicts.extend(of_paths);
-    verdicts.extend(scripts::evaluate(&director));
+    verdicts.extend(scripts::evaluate(director));
     verdicts.extend(coverage.verdicts);
+    if candidates.is_some() {
+        verdicts.extend(test_before_installation(&tested, mode, report));
+    }
+
     report.tests.extend(verdicts.into_iter().map(|verdict| verdict.under(mode)));
-    Ok(Tested { candidates, director, files, probed })
+    tested.probed = probed;
+    Ok(tested)
+}
+
+/// Runs the tests that only candidates get. For files that were edited in place, the diagnosis finds these problems.
+fn test_before_installation(tested: &Tested<'_>, mode: Mode, report: &Report) -> Vec<Verdict> {
+    let services = &tested.director.services;
+    let mut verdicts = probes::test_firewall(&tested.director);
+    verdicts.extend(services.new_unused_checks.iter().map(unused_checks::verdict));
+
+    if tested.protects_edits() && !services.dropped_edits.is_empty() {
+        verdicts.extend(verdicts::unsaved_edits::dropped(&services.dropped_edits));
+    } else if tested.is_unedited(mode) && report.obstacles.is_empty() {
+        verdicts.push(verdicts::unsaved_edits::unapplied_files());
+    }
+    verdicts
 }
 
 /// Does what the results of the tests and `mode` allow.
@@ -95,8 +139,12 @@ pub(crate) fn finish(tested: &Tested<'_>, mode: Mode, report: &mut Report) -> Re
         install(tested, report)?;
     }
 
+    if let Some(candidates) = tested.candidates.filter(|_| mode.dry_run && !report.has_failed_test()) {
+        report.would_install = candidates.differing_targets();
+    }
+
     match status {
-        Some(Status::Unchanged) if mode.strict && !mode.dry_run => {
+        Some(Status::Unchanged) if mode.strict && !mode.dry_run && !tested.is_unedited(mode) => {
             report.diagnosis = diagnosis::evaluate_unchanged(&tested.director, &diagnose()?, mode);
             Ok(Status::Unchanged)
         }
@@ -107,12 +155,16 @@ pub(crate) fn finish(tested: &Tested<'_>, mode: Mode, report: &mut Report) -> Re
     }
 }
 
-/// Fails if a file has changed since the tests began.
-fn check_files(Tested { candidates, files, .. }: &Tested<'_>) -> Result<(), CommandError> {
+/// Fails if a file has changed since the tests began, or the table has a new edit that nobody has confirmed to drop.
+fn check_files(tested: &Tested<'_>) -> Result<(), CommandError> {
+    let Tested { candidates, files, known_edits, .. } = tested;
     if let Some(candidates) = candidates {
         candidates.check_targets()?;
     }
     if files.have_changed() || candidates.is_some_and(Candidates::have_changed) {
+        return Err(CommandError::Edited);
+    }
+    if tested.protects_edits() && unsaved_edits::read().iter().any(|edit| !known_edits.contains(edit)) {
         return Err(CommandError::Edited);
     }
     Ok(())
@@ -142,7 +194,19 @@ fn apply_and_diagnose(tested: &Tested<'_>, report: &mut Report) -> Result<(), Co
     if pause < needed && !report.diagnosis.iter().any(Verdict::has_failed) {
         report.diagnosis.push(diagnosis::too_early(pause, needed));
     }
+    if tested.candidates.is_some() {
+        report.differing_directors = differing_directors();
+    }
     Ok(())
+}
+
+/// Returns the directors that vrrpd has found to differ from this one in more than their drains.
+fn differing_directors() -> Vec<IpAddr> {
+    let status =
+        commands::read::<VrrpStatus>("vrrpd", &["status", "--json", "--socket", &vrrpd_socket_name()]);
+    let mut directors = status.ok().and_then(|status| status.directors).unwrap_or_default();
+    directors.retain(|director| director.differences.iter().any(|part| *part != Part::Drains));
+    directors.iter().map(|director| director.address).collect()
 }
 
 fn diagnose() -> Result<Diagnosis, CommandError> {
@@ -166,13 +230,18 @@ fn apply(tested: &Tested<'_>, report: &mut Report) -> Result<(), CommandError> {
     report.changed = true;
     let result = reload();
 
-    if let (Err(_), Some(installation)) = (&result, installation) {
-        installation.undo()?;
+    if let (Err(cause), Some(installation)) = (&result, installation) {
+        installation.undo(cause)?;
         (report.installed, report.undo) = (Vec::new(), None);
         // One daemon may have accepted the new files. If this fails too, the first error says why.
         _ = reload();
     }
     result?;
+
+    if tested.restores_table() {
+        unsaved_edits::drop_all()?;
+        report.unsaved_edits = None;
+    }
     confirm(&tested.director)
 }
 

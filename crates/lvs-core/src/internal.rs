@@ -6,6 +6,8 @@ pub use crate::ipvs::expiry::parse_for_sync;
 #[cfg(feature = "sys")]
 pub use crate::sys::kernel_version::KernelVersion;
 #[cfg(feature = "sys")]
+pub use crate::sys::keyboard_signals::without_keyboard_signals;
+#[cfg(feature = "sys")]
 pub use crate::sys::resolver::per_load::Lookups;
 #[cfg(feature = "sys")]
 pub use crate::sys::sleep::sleep;

@@ -34,7 +34,7 @@ fn plain_demo_builds_and_operates_the_readmes_cluster() {
         "-r 192.168.15.108 -g",
         "# lvs-apply --edit options",
         "would lose its VIP",
-        "Applied.",
+        "Applied",
         "# tcpcheck roll",
         "# lvs-doctor",
         "192.168.15.108:443",

@@ -147,3 +147,30 @@ fn host_with_a_keepalived_conf_is_refused() {
         }
     }
 }
+
+#[test]
+fn check_that_would_become_unused_is_refused_before_the_installation() {
+    let mut cluster = Cluster::boot(Files::new(Setup::Recommended));
+    let host = &cluster.master.host.clone();
+    edit(host, OPTIONS_FILE, "--via vip", "--via vip --check 10.0.0.99:80=ping://");
+    cluster.start();
+    copy_both(host, INSTALLED, CANDIDATES);
+
+    edit(host, CANDIDATES[1], ":80/healthz", ":8080/healthz");
+    leaves_etc_alone(host, || cluster.leaves_alone(BOTH_CANDIDATES, "refused"))
+        .has_test("failed", "checks", ":8080");
+
+    // The check that was unused before stops nothing.
+    edit(host, CANDIDATES[1], ":8080/healthz", ":80/ready");
+    lvs_apply(host, BOTH_CANDIDATES, "applied");
+}
+
+#[test]
+fn dry_run_names_a_file_that_differs_only_in_comments() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    host.write(CANDIDATES[0], &format!("# web\n{}", cluster.files.rules()));
+
+    leaves_etc_alone(host, || lvs_apply(host, "-n --rules /run/new-rules", "unchanged"))
+        .lists("would_install", &[RULES_FILE]);
+}

@@ -45,7 +45,7 @@ fn options_and_unsaved_edits_are_shown() {
     let host = &cluster.master.host;
     edit(host, RULES_FILE, "-w 1", "-w 2");
     edit(host, OPTIONS_FILE, "--via vip", "--via vip --fail-open");
-    let expected = ["server 10.0.0.1:80 of 10.0.0.111:80: weight 1 to 2", "other settings of tcpcheck"];
+    let expected = ["server 10.0.0.1:80 of 10.0.0.111:80: weight 1 to 2", "--fail-open off to on"];
     assert_eq!(apply_twice(host).changes(), expected);
 
     host.ok("ipvsctl -d -t 10.0.0.111:80 -r 10.0.0.2:80");

@@ -1,21 +1,29 @@
 //! `--edit` installs only an edit that has passed, and loses none.
 
 use lab::fixtures::readme_setup::RULES_FILE;
-use lab::{Host, SECONDS, wait};
+use lab::{Host, Output, SECONDS, wait};
 
 use crate::cluster::Cluster;
 use crate::files::{CANDIDATES, INSTALLED, NEW_VIP, Setup, leaves_etc_alone, read_both};
 use crate::run::{Run, lvs_apply, with_status};
 
-const NEW_WEIGHT: &str = r#"sed -i 's/-w 1/-w 2/' "$1""#;
+pub(crate) const NEW_WEIGHT: &str = r#"sed -i 's/-w 1/-w 2/' "$1""#;
 const WRONG_SERVERS: &str = r#"sed -i 's/-r 10.0.0./&9/' "$1""#;
-const EDIT: &str = "env EDITOR=/run/editor lvs-apply --edit";
+pub(crate) const EDIT: &str = "env EDITOR=/run/editor lvs-apply --edit";
 
 /// Runs `--edit` without a terminal, with a shell script as the editor.
 #[track_caller]
-fn edit_with(host: &Host, script: &str, options: &str, status: &str) -> Run {
+pub(crate) fn edit_with(host: &Host, script: &str, options: &str, status: &str) -> Run {
     host.script("/run/editor", script);
     with_status(host.run(&format!("{EDIT} {options} --json")), status)
+}
+
+/// Runs `--edit` on a terminal, and answers its prompts with one line of `keys` each.
+pub(crate) fn answer(host: &Host, keys: &str) -> Output {
+    let script = format!(
+        "rm -f /run/keys; mkfifo /run/keys; exec 8<>/run/keys; printf '%s\\n' {keys} >&8; script -qec '{EDIT}' /dev/null <&8"
+    );
+    host.run_for(&["sh", "-c", &script], 60 * SECONDS)
 }
 
 fn copies(host: &Host) -> String {
@@ -134,17 +142,23 @@ fn terminal_offers_to_correct_the_edit() {
         "/run/editor",
         &format!(r#"if grep -q 10.0.0.91 "$1"; then {correction}; else {WRONG_SERVERS}; fi"#),
     );
-    let answer = |keys: &str| {
-        let script = format!(
-            "mkfifo /run/keys; exec 8<>/run/keys; echo {keys} >&8; script -qec '{EDIT}' /dev/null <&8"
-        );
-        host.run_for(&["sh", "-c", &script], 60 * SECONDS)
-    };
 
-    let output = leaves_etc_alone(host, || answer("n"));
+    let output = leaves_etc_alone(host, || answer(host, "n"));
     assert!(output.status == 1 && output.stdout.contains("The change is kept in"), "{output}");
 
-    let output = answer("y");
+    let output = answer(host, "y");
     assert!(output.status == 0 && output.stdout.contains("Edit again?"), "{output}");
     assert_eq!(host.read(RULES_FILE), cluster.files.rules().replace("-w 1", "-w 2"));
+}
+
+#[test]
+fn keyboard_signals_are_left_to_the_editor() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    // A terminal sends these to the whole process group.
+    let editor = "trap 'echo >>/run/signals' INT QUIT; kill -INT 0; kill -QUIT 0";
+    host.script("/run/editor", &format!("{editor}; {NEW_WEIGHT}"));
+
+    with_status(host.run(&format!("setsid -w env --default-signal {EDIT} --json")), "applied");
+    assert_eq!(host.read("/run/signals"), "\n\n");
 }

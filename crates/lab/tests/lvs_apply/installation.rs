@@ -99,3 +99,23 @@ fn sigkill_at_any_step_leaves_a_state_that_the_next_run_explains() {
     assert_eq!(read_both(host, INSTALLED), new);
     assert_eq!(host.ok("lvs-apply"), "Nothing has changed.\n");
 }
+
+#[test]
+fn failed_restore_names_both_errors_and_keeps_the_copies() {
+    let cluster = cluster_with_a_change();
+    let host = &cluster.master.host;
+    host.ok("mkdir /run/bin");
+    host.ok(&format!("cp {} /run/bin", bin("lvs-apply").display()));
+    let fail = "mount -o bind,ro /etc/lvs /etc/lvs; echo no reload >&2; exit 1";
+    let vrrpd = bin("vrrpd");
+    host.script("/run/bin/vrrpd", &format!(r#"[ "$1" != reload ] && exec {} "$@"; {fail}"#, vrrpd.display()));
+
+    let output = host.run(&format!("/run/bin/lvs-apply {BOTH_CANDIDATES}"));
+    assert!(output.stderr.contains("no reload") && output.stderr.contains("cannot restore"), "{output}");
+
+    host.ok("umount /etc/lvs");
+    let output = host.run("lvs-apply -n");
+    let command = output.stdout.lines().find_map(|line| Some(line.split_once("to finish it, run: ")?.1));
+    host.ok(command.unwrap_or_else(|| panic!("no missing step: {output}")));
+    assert_eq!(read_both(host, INSTALLED), read_both(host, CANDIDATES));
+}

@@ -7,11 +7,14 @@ use std::{env, iter};
 use lvs_core::shell;
 use lvs_core::sys::file;
 use lvs_protocol::candidates::Kind;
+use lvs_protocol::checksums::Checksum;
 use lvs_protocol::options_file;
 
 use super::args::{Selection, Sources};
-use super::{CandidateError, editor, host};
+use super::provenance::Provenance;
+use super::{CandidateError, annotations, editor, host};
 use crate::mode::Origin;
+use crate::unsaved_edits;
 
 /// Unlike /tmp and /run, this outlasts a reboot. The system removes old files from it.
 const PARENT_DIRECTORY: &str = "/var/tmp";
@@ -32,11 +35,29 @@ pub(super) struct Candidate {
     pub(super) copy: PathBuf,
     /// True if it comes from a pipe, whose writer may have failed halfway.
     is_streamed: bool,
+    /// True if it comes from the editor, in this run or in the one that has kept it.
+    is_edit: bool,
 }
 
 impl Candidate {
     pub(super) fn differs(&self) -> bool {
         self.old.as_deref().unwrap_or_default() != self.new
+    }
+
+    fn write_copy(&self, contents: &[u8]) -> Result<(), CandidateError> {
+        file::replace_file(&self.copy, contents, PRIVATE_MODE)
+            .map_err(CandidateError::io("write", &self.copy))
+    }
+
+    /// Takes over what the editor has saved, without the annotations.
+    fn read_copy(&mut self) -> Result<(), CandidateError> {
+        let before = self.new.clone();
+        // An unreadable copy counts as an edit.
+        self.new.push(0);
+        let edited = read_source_bytes(self.kind, &self.copy)?;
+
+        self.new = annotations::remove(&edited, &before);
+        if self.new == edited { Ok(()) } else { self.write_copy(&self.new) }
     }
 }
 
@@ -48,8 +69,12 @@ pub(crate) struct Candidates {
     editor: Option<String>,
 }
 
-/// The contents of a source, and whether that is a pipe.
-type Input = (Vec<u8>, bool);
+/// A file that the command line names.
+struct Input {
+    bytes: Vec<u8>,
+    is_streamed: bool,
+    provenance: Option<Provenance>,
+}
 
 impl Candidates {
     /// Copies the sources to a new private directory. For an edit, those are the installed files.
@@ -63,7 +88,7 @@ impl Candidates {
         let read =
             |kind, path: &Option<PathBuf>| path.as_deref().map(|path| read_source(kind, path)).transpose();
         let (rules, options) = (read(Kind::Rules, &sources.rules)?, read(Kind::Options, &sources.options)?);
-        let rules_file = host::rules_file(options.as_ref().map(|(bytes, _)| bytes.as_slice()))?;
+        let rules_file = host::rules_file(options.as_ref().map(|input| input.bytes.as_slice()))?;
         let editor = sources.edit.map(|_| editor::select()).transpose()?;
 
         let mut candidates = Self { directory: create_directory()?, files: Vec::new(), editor };
@@ -92,22 +117,36 @@ impl Candidates {
 
         let target = target.ok_or(CandidateError::NoRulesFile)?;
         let old = read_installed(&target)?;
-        let (new, is_streamed) = input.unwrap_or_else(|| (old.clone().unwrap_or_default(), false));
+        let Input { bytes: new, is_streamed, provenance } = input.unwrap_or_else(|| Input {
+            bytes: old.clone().unwrap_or_default(),
+            is_streamed: false,
+            provenance: None,
+        });
+        if provenance.is_some_and(|kept| !kept.replaces(old.as_deref())) && old.as_ref() != Some(&new) {
+            return Err(CandidateError::Outdated { target, edit_command: edit_command_for(&[kind]) });
+        }
+
+        let is_edit = edit.is_some() || provenance.is_some_and(|kept| kept.is_edit);
         let copy = self.directory.join(kind.name());
         file::replace_file(&copy, &new, PRIVATE_MODE).map_err(CandidateError::io("write", &copy))?;
+        Provenance::new(old.as_deref(), is_edit).write(&copy).map_err(CandidateError::io("write", &copy))?;
 
-        self.files.push(Candidate { kind, target, old, new, copy, is_streamed });
+        self.files.push(Candidate { kind, target, old, new, copy, is_streamed, is_edit });
         Ok(())
     }
 
     /// Lets the admin edit the copies. Even after an error, [`Self::differ`] tells whether there is an edit to keep.
     pub(crate) fn edit(&mut self) -> Result<(), CandidateError> {
         let Some(editor) = &self.editor else { return Ok(()) };
+        for candidate in self.files.iter().filter(|file| file.kind == Kind::Rules) {
+            if let Some(annotated) = annotations::add(&candidate.new, &unsaved_edits::read()) {
+                candidate.write_copy(&annotated)?;
+            }
+        }
+
         let result = editor::run(editor, &Vec::from_iter(self.files.iter().map(|file| file.copy.as_path())));
         for candidate in &mut self.files {
-            // An unreadable copy counts as an edit.
-            candidate.new.push(0);
-            candidate.new = read_source_bytes(candidate.kind, &candidate.copy)?;
+            candidate.read_copy()?;
         }
         result?;
 
@@ -143,6 +182,20 @@ impl Candidates {
         self.files.iter().any(Candidate::differs)
     }
 
+    pub(crate) fn has_rules(&self) -> bool {
+        self.files.iter().any(|file| file.kind == Kind::Rules)
+    }
+
+    /// Returns true if the copies were written by editing the installed files.
+    pub(crate) fn are_edits(&self) -> bool {
+        self.files.iter().any(|file| file.is_edit)
+    }
+
+    /// Returns the installed files that an installation would replace.
+    pub(crate) fn differing_targets(&self) -> Vec<PathBuf> {
+        self.files.iter().filter(|file| file.differs()).map(|file| file.target.clone()).collect()
+    }
+
     pub(crate) fn directory(&self) -> &Path {
         &self.directory
     }
@@ -172,6 +225,11 @@ impl Candidates {
         command_for(self.files.iter().map(|candidate| (candidate.kind, candidate.copy.clone())))
     }
 
+    /// Returns the command that opens new copies of the same files.
+    pub(crate) fn edit_command(&self) -> String {
+        edit_command_for(&Vec::from_iter(self.files.iter().map(|candidate| candidate.kind)))
+    }
+
     /// Deletes the copies, with any backups that the editor has put beside them. A leftover is still private.
     pub(crate) fn discard(&self) {
         for name in file::list_dir(&self.directory).into_iter().flatten() {
@@ -187,6 +245,15 @@ pub(super) fn command_for(files: impl IntoIterator<Item = (Kind, PathBuf)>) -> S
     iter::once("lvs-apply".to_owned()).chain(options).collect::<Vec<_>>().join(" ")
 }
 
+fn edit_command_for(kinds: &[Kind]) -> String {
+    let selection = match kinds {
+        [Kind::Rules] => "",
+        [Kind::Options] => " options",
+        _ => " both",
+    };
+    format!("lvs-apply --edit{selection}")
+}
+
 /// Creates a directory with mode 0700.
 fn create_directory() -> Result<PathBuf, CandidateError> {
     let parent = if Path::new(PARENT_DIRECTORY).is_dir() { PARENT_DIRECTORY.into() } else { env::temp_dir() };
@@ -199,7 +266,9 @@ fn read_source(kind: Kind, path: &Path) -> Result<Input, CandidateError> {
     if bytes.trim_ascii().is_empty() {
         return Err(CandidateError::Empty(kind.name()));
     }
-    Ok((bytes, path == Path::new(STANDARD_INPUT) || !path.is_file()))
+
+    let is_streamed = path == Path::new(STANDARD_INPUT) || !path.is_file();
+    Ok(Input { bytes, is_streamed, provenance: Provenance::read(path) })
 }
 
 fn read_source_bytes(kind: Kind, path: &Path) -> Result<Vec<u8>, CandidateError> {
@@ -216,4 +285,8 @@ pub(super) fn read_installed(path: &Path) -> Result<Option<Vec<u8>>, CandidateEr
         Err(e) if e.kind() == ErrorKind::NotFound => Ok(None),
         result => result.map(Some).map_err(CandidateError::io("read", path)),
     }
+}
+
+pub(super) fn checksum(contents: Option<&[u8]>) -> Checksum {
+    Checksum::of(&String::from_utf8_lossy(contents.unwrap_or_default()))
 }

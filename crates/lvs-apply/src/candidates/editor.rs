@@ -1,12 +1,11 @@
-//! Runs the admin's editor, and asks whether to run it again.
+//! Runs the admin's editor.
 
 use std::env;
 use std::io::{self, IsTerminal};
-use std::os::fd::AsFd;
 use std::path::Path;
 use std::process::Command;
 
-use lvs_core::sys::output::{Results, stdout};
+use lvs_core::internal::without_keyboard_signals;
 
 use super::CandidateError;
 
@@ -32,23 +31,14 @@ pub(super) fn select() -> Result<String, CandidateError> {
 /// Opens the files, and waits until the editor has exited.
 pub(super) fn run(editor: &str, files: &[&Path]) -> Result<(), CandidateError> {
     let shell = Path::new("/bin/sh");
-    let status =
-        Command::new(shell).arg("-c").arg(format!("{editor} \"$@\"")).arg(editor).args(files).status();
+    // The terminal sends the signals of the editor's keys to this process and to the shell too.
+    let script = format!("trap : INT QUIT; {editor} \"$@\"");
+    let status = without_keyboard_signals(|| {
+        Command::new(shell).arg("-c").arg(script).arg(editor).args(files).status()
+    });
 
     match status.map_err(CandidateError::io("run", shell))? {
         status if status.success() => Ok(()),
         status => Err(CandidateError::Editor(editor.to_owned(), status)),
     }
-}
-
-/// On a terminal, asks whether to correct the edit. Returns true if the admin wants to.
-pub(crate) fn offers_another_edit() -> bool {
-    if !io::stdin().is_terminal() || !stdout().as_fd().is_terminal() {
-        return false;
-    }
-
-    Results::draw("Edit again? [Y/n] ");
-    let mut answer = String::new();
-    let has_answered = io::stdin().read_line(&mut answer).is_ok_and(|length| length > 0);
-    has_answered && matches!(answer.trim().to_lowercase().as_str(), "" | "y" | "yes")
 }

@@ -36,8 +36,15 @@ pub(crate) enum CandidateError {
     NoEditor,
     #[error("the editor '{0}' has failed with {1}")]
     Editor(String, ExitStatus),
-    #[error("{} has changed meanwhile\nhelp: repeat your change on the new file", .0.display())]
+    #[error("{} has changed meanwhile", .0.display())]
     Changed(PathBuf),
+    #[error(
+        "{} has changed since this copy was made, so installing the copy would undo that\n\
+         help: repeat your change on the new file: {edit_command}", target.display()
+    )]
+    Outdated { target: PathBuf, edit_command: String },
+    #[error("{cause}\n{restore}")]
+    NotRestored { cause: String, restore: Box<Self> },
     #[error(transparent)]
     Query(#[from] QueryError),
 }

@@ -46,6 +46,11 @@ pub(super) fn rules_file(new_options: Option<&[u8]>) -> Result<Option<PathBuf>, 
     Ok(named.filter(|path| path.is_absolute()).or(running_rules))
 }
 
+/// Returns true if `--edit` and `--rules` work on this host.
+pub(crate) fn has_editable_rules() -> bool {
+    rules_file(None).is_ok_and(|file| file.is_some())
+}
+
 /// Returns the keepalived.conf that a daemon with these options would read. The option `replacement` makes it read none.
 fn config_named_by(options: &[String], replacement: &str, has_default: bool) -> Option<PathBuf> {
     if let Some(path) = value_in(options, "--config").or(value_in(options, "-f")) {

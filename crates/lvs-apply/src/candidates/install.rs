@@ -1,5 +1,6 @@
 //! Replaces the installed files with the candidates, and puts the old ones back.
 
+use std::fmt::Display;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -40,8 +41,9 @@ impl<'a> Installation<'a> {
         let mut installation = Self(Vec::new());
         for candidate in changed {
             if let Err(e) = file::replace_contents(&candidate.target, &candidate.new) {
-                installation.undo()?;
-                return Err(CandidateError::io("replace", &candidate.target)(e));
+                let error = CandidateError::io("replace", &candidate.target)(e);
+                installation.undo(&error)?;
+                return Err(error);
             }
             installation.0.push(candidate);
         }
@@ -50,14 +52,17 @@ impl<'a> Installation<'a> {
         Ok(installation)
     }
 
-    /// Restores the old files. An interruption leaves the same state as one of [`Self::perform`].
-    pub(crate) fn undo(self) -> Result<(), CandidateError> {
+    /// Restores the old files after the error `cause`. An interruption leaves the same state as one of [`Self::perform`].
+    pub(crate) fn undo(self, cause: &impl Display) -> Result<(), CandidateError> {
         if let [first, second] = self.0[..] {
             // A full disk must not prevent the attempt.
             _ = journal::begin(first, second);
         }
         for candidate in self.0.iter().rev() {
-            restore(candidate).map_err(CandidateError::io("restore", &candidate.target))?;
+            if let Err(e) = restore(candidate) {
+                let restore = CandidateError::io("restore", &candidate.target)(e).into();
+                return Err(CandidateError::NotRestored { cause: cause.to_string(), restore });
+            }
         }
 
         journal::end();

@@ -10,7 +10,7 @@ use lvs_protocol::checksums::Checksum;
 use serde::{Deserialize, Serialize};
 
 use super::CandidateError;
-use super::copies::{Candidate, PRIVATE_MODE, command_for, read_installed};
+use super::copies::{Candidate, PRIVATE_MODE, checksum, command_for, read_installed};
 
 const PATH: &str = "/etc/default/.lvs-apply.journal";
 
@@ -56,10 +56,6 @@ pub(crate) fn missing_step() -> Option<String> {
     Some(format!(
         "an interrupted run has installed {installed}, but not {missing}; to finish it, run: {command}"
     ))
-}
-
-fn checksum(contents: Option<&[u8]>) -> Checksum {
-    Checksum::of(&String::from_utf8_lossy(contents.unwrap_or_default()))
 }
 
 #[cfg(test)]

@@ -82,6 +82,7 @@ impl Coverage {
             Difference::Other(subject) | Difference::NotCompared(subject) => {
                 self.leave_untested(&format!("other settings of {subject}"));
             }
+            Difference::Option { name, .. } => self.leave_untested(&format!("the change of {name}")),
             Difference::AddedSync => self.leave_untested("the connection sync"),
             Difference::RemovedSync => {
                 let message = "without the connection sync, open connections can break if the master crashes";

@@ -36,9 +36,12 @@ fn evaluate_service(
 ) -> Verdict {
     let name = &new.name;
     let wanted: Vec<_> = new.servers.iter().filter(|server| server.is_wanted()).collect();
-    let passing = wanted.iter().filter(|server| serves(server) && !server.checks.is_empty()).count();
-    if passing > 0 {
-        return Code::Checks.ok(format!("{name}: {passing} of {} servers pass their checks", wanted.len()));
+    let passing: Vec<_> =
+        wanted.iter().filter(|server| serves(server) && !server.checks.is_empty()).collect();
+    if !passing.is_empty() {
+        let only_connects = passing.iter().flat_map(|server| &server.checks).all(|check| check.only_connects);
+        let result = if only_connects { "accept TCP connections" } else { "pass their checks" };
+        return Code::Checks.ok(format!("{name}: {} of {} servers {result}", passing.len(), wanted.len()));
     }
     if wanted.iter().any(|server| serves(server) || matches!(server.health, Health::Untested(_))) {
         return Code::Checks.note(format!("{name}: no server is known to pass its checks"));

@@ -5,6 +5,7 @@
 
 pub(crate) mod coverage;
 pub(crate) mod diagnosis;
+pub(crate) mod firewall;
 pub(crate) mod health;
 pub(crate) mod marks;
 pub(crate) mod membership;
@@ -13,6 +14,8 @@ mod prior_failures;
 pub(crate) mod scripts;
 mod server_states;
 pub(crate) mod service_vips;
+pub(crate) mod unsaved_edits;
+pub(crate) mod unused_checks;
 pub(crate) mod vip_unused;
 
 use std::fmt::Display;
@@ -71,6 +74,8 @@ enum Code {
     VipUnused,
     /// Does a firewall rule set the mark?
     Mark,
+    /// Does the firewall admit the clients of a new service?
+    Firewall,
     /// Could vrrpd run a new script?
     Script,
     /// Is the removal meant, and what does it break?
@@ -147,7 +152,7 @@ impl Code {
 }
 
 /// Joins items as in `a, b and c`.
-fn enumerate(items: impl IntoIterator<Item = impl Display>) -> String {
+pub(crate) fn enumerate(items: impl IntoIterator<Item = impl Display>) -> String {
     let items: Vec<_> = items.into_iter().map(|item| item.to_string()).collect();
     match items.split_last() {
         Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),

@@ -6,6 +6,7 @@ pub mod clock;
 pub mod ethernet;
 pub mod file;
 pub(crate) mod kernel_version;
+pub(crate) mod keyboard_signals;
 pub mod lock;
 pub mod netlink;
 pub mod netns;

@@ -24,6 +24,7 @@ pub use invocation::{Invocation, Presence, QueryError, is_reset_after_running, v
 pub use next_start::default_config;
 pub use planned::{PlanError, PlannedOptions};
 pub use reload::{
-    InvalidOptions, Reloaded, RunningOptions, Scope, are_applied, has_changed, old_daemon_warning,
+    ChangedOption, InvalidOptions, Reloaded, RunningOptions, Scope, are_applied, has_changed,
+    old_daemon_warning,
 };
 pub use validate::{DaemonOptions, Problem};

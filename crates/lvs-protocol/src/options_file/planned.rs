@@ -12,7 +12,7 @@ use lvs_core::sys::process::deployment::Deployment;
 use super::ignored_text::ignored_text;
 use super::invocation::{Invocation, Presence, QueryError};
 use super::next_start::{is_read_by_systemd, next_options};
-use super::reload::InvalidOptions;
+use super::reload::{ChangedOption, InvalidOptions};
 use super::validate::DaemonOptions;
 use crate::config_source::start_command;
 use crate::daemon_units::unit::Daemon;
@@ -40,8 +40,8 @@ pub struct PlannedOptions<T> {
     pub options: T,
     /// True if the daemon does not run with them.
     pub have_changed: bool,
-    /// True if they may differ in more than [`DaemonOptions::SHOWN_IN_PLAN`].
-    pub have_other_changes: bool,
+    /// The options that differ apart from [`DaemonOptions::SHOWN_IN_PLAN`], or `None` if the running ones are unknown.
+    pub other_changes: Option<Vec<ChangedOption>>,
     /// Why a reload cannot apply them.
     pub obstacle: Option<Obstacle>,
     /// The warnings about them.
@@ -89,7 +89,7 @@ impl<T: DaemonOptions> PlannedOptions<T> {
             Ok(Self {
                 options,
                 have_changed: false,
-                have_other_changes: false,
+                other_changes: Some(Vec::new()),
                 obstacle: None,
                 warnings: Vec::new(),
             })
@@ -99,16 +99,14 @@ impl<T: DaemonOptions> PlannedOptions<T> {
         match &invocation.options {
             Some(running) if running.from_file == words => unchanged(&running.command_line(&words)),
             Some(running) if !words.is_empty() => {
-                let compared = running.compare::<T>(variable)?;
+                let mut compared = running.compare::<T>(variable)?;
+                compared.changed.retain(|option| !T::SHOWN_IN_PLAN.contains(&option.name.as_str()));
                 let names = compared.needing_restart.join(", ");
                 let obstacle = (!names.is_empty()).then(|| needs_restart(&names));
                 Ok(Self {
                     options: compared.new,
                     have_changed: true,
-                    have_other_changes: compared
-                        .changed
-                        .iter()
-                        .any(|name| !T::SHOWN_IN_PLAN.contains(&name.as_str())),
+                    other_changes: Some(compared.changed),
                     obstacle,
                     warnings: warnings(&compared.findings),
                 })
@@ -150,13 +148,7 @@ impl<T: DaemonOptions> PlannedOptions<T> {
         if findings.iter().any(|finding| finding.severity == Severity::Error) {
             return Err(InvalidOptions(findings).into());
         }
-        Ok(Self {
-            options,
-            have_changed: true,
-            have_other_changes: true,
-            obstacle,
-            warnings: warnings(&findings),
-        })
+        Ok(Self { options, have_changed: true, other_changes: None, obstacle, warnings: warnings(&findings) })
     }
 }
 

@@ -46,9 +46,20 @@ pub(super) struct Comparison<T> {
     pub new: T,
     /// The options that differ, and that a reload cannot change.
     pub needing_restart: Vec<String>,
-    /// The long names of all options that differ.
-    pub changed: Vec<String>,
+    /// All options that differ.
+    pub changed: Vec<ChangedOption>,
     pub findings: Vec<Diag>,
+}
+
+/// An option that has another value. That may be a secret.
+#[derive(Debug)]
+pub struct ChangedOption {
+    /// Its long name.
+    pub name: String,
+    /// The running value.
+    pub old: String,
+    /// The value in the file.
+    pub new: String,
 }
 
 /// The result of reading the options again.
@@ -164,13 +175,12 @@ impl RunningOptions {
         if findings.iter().any(|finding| finding.severity == Severity::Error) {
             return Err(InvalidOptions(findings));
         }
-        Ok(Comparison {
-            changed: old.changed(&new),
-            old: old.options,
-            new: new.options,
-            needing_restart,
-            findings,
-        })
+
+        let mut changed = Vec::new();
+        for name in old.changed(&new) {
+            changed.push(ChangedOption { old: old.value_of(&name), new: new.value_of(&name), name });
+        }
+        Ok(Comparison { changed, old: old.options, new: new.options, needing_restart, findings })
     }
 
     /// Returns the whole command line, with `from_file` in place of the options from the file.

@@ -20,6 +20,17 @@ pub enum Difference {
         /// The planned value.
         new: String,
     },
+    /// An option of tcpcheck has another value.
+    Option {
+        /// The option, such as `--reset-after`.
+        name: String,
+        /// The running value.
+        old: String,
+        /// The planned value.
+        new: String,
+        /// The number of services, if the option changes how each of them treats a failure.
+        services: Option<usize>,
+    },
     /// This subject differs in something that has no [`Setting`].
     Other(String),
     /// This daemon is too old to report all of its settings.

@@ -15,6 +15,8 @@ use serde::{Deserialize, Serialize};
 pub use services::{Check, Health, RunningServices, Server, Service};
 pub use settings::{AdvertRules, Section, Settings, digest, digest_of_fields};
 
+use crate::tcpcheck::UnusedCheck;
+
 /// What a daemon runs, and what it would run with the files as they are now. `T` is a [`Service`] or a [`Vip`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Plan<T> {
@@ -42,7 +44,10 @@ pub struct Plan<T> {
     pub rejections: Vec<String>,
     /// The reasons why the daemon could not run a new script.
     pub unusable_scripts: BTreeSet<String>,
-    /// The unsaved edits of the running table that a reload keeps.
+    /// The `--check` options that would select no service, unless the running daemon has them unused too.
+    #[serde(default)]
+    pub new_unused_checks: Vec<UnusedCheck>,
+    /// The unsaved edits of the running table that a reload keeps. The plan for a copy of the rules drops them too.
     pub unsaved_edits: Option<UnsavedEdits>,
     /// How long after a reload a mistake may take to show.
     pub settling_time: Duration,
@@ -81,6 +86,7 @@ impl<T> Default for Plan<T> {
             changed_trackers: BTreeSet::new(),
             rejections: Vec::new(),
             unusable_scripts: BTreeSet::new(),
+            new_unused_checks: Vec::new(),
             unsaved_edits: None,
             settling_time: Duration::ZERO,
         }

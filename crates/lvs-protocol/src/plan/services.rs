@@ -96,6 +96,9 @@ pub struct Check {
     pub what: String,
     /// A hash of all its parameters, which differs between releases.
     pub digest: u64,
+    /// True if it tests only that the server accepts a TCP connection.
+    #[serde(default)]
+    pub only_connects: bool,
     /// Its result.
     pub health: Health,
 }

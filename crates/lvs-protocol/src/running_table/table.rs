@@ -123,6 +123,11 @@ impl RunningTable {
         changes(&parse_rules(&self.saved), &self.table(), &Scope::Everything).collect()
     }
 
+    /// Returns to the table of the last load or recorded save.
+    pub fn drop_unsaved_edits(&mut self) {
+        (self.rules, self.cleared) = (self.saved.clone(), None);
+    }
+
     /// Returns the unsaved edits that `other` lacks.
     pub fn edits_missing_from(&self, other: &Table) -> Vec<Op> {
         let mut edits = self.unsaved_edits();

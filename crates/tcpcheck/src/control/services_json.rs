@@ -11,6 +11,7 @@ use lvs_core::time::Time;
 use lvs_protocol::paths::Mark;
 use lvs_protocol::plan::{Check, Health, RunningServices, Server, Service, digest};
 
+use crate::checks::Task;
 use crate::checks::outcome::{Outcome, Reason};
 use crate::config::build_checks::{CheckKey, ServerId};
 use crate::config::service_names::name;
@@ -60,7 +61,9 @@ pub(crate) fn describe(config: &Config, drains: &DrainList) -> Vec<Service> {
 
 /// Adds a check to each of its servers.
 pub(crate) fn add_check(services: &mut [Service], key: &CheckKey, servers: &[ServerId], health: &Health) {
-    let check = Check { what: key.task.to_string(), digest: digest(key), health: health.clone() };
+    let only_connects = matches!(*key.task, Task::Tcp(_) | Task::Vip(_));
+    let check =
+        Check { what: key.task.to_string(), digest: digest(key), only_connects, health: health.clone() };
     for id in servers {
         let checks = &mut services[id.vs as usize].servers[id.rs as usize].checks;
         checks.insert(checks.partition_point(|other| other.digest < check.digest), check.clone());

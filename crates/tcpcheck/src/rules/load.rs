@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{self, PathBuf};
 
-use anyhow::ensure;
+use anyhow::{anyhow, ensure};
 use log::Level;
 use lvs_core::conf::model::Target;
 use lvs_core::conf::{Config, Parsed};
@@ -15,6 +15,7 @@ use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::table_file::TableFile;
 use lvs_core::text::pluralize;
+use lvs_protocol::candidates::Kind;
 use lvs_protocol::running_table::{Access, DaemonClaim, EmptyFile, RunningTable, Store};
 
 use super::edits::EditSchedule;
@@ -237,6 +238,7 @@ pub(crate) struct Preview {
     /// True if the running table would change.
     pub has_changed: bool,
     pub dropped_edits: Vec<Op>,
+    /// The edits that a reload would keep.
     pub kept_edits: Vec<Op>,
 }
 
@@ -256,16 +258,24 @@ fn preview_merge(mut file: TableFile, settings: &Settings, host: &HostServices) 
         running.take_rules_of(stored);
     }
     let before = running.clone();
-    merge(&mut running, &mut file, host)?;
+    let candidate = Kind::Rules.substitute();
+    merge(&mut running, &mut file, host).map_err(|empty| match &candidate {
+        Some(path) => {
+            anyhow!("{path} has no rules; if another command wrote it, see whether that has failed")
+        }
+        None => empty.into(),
+    })?;
+
+    let kept_edits = running.unsaved_edits();
+    // lvs-apply gives the director exactly the table of a candidate.
+    if candidate.is_some() {
+        running.drop_unsaved_edits();
+    }
+
     file.table = running.table();
     let (has_changed, dropped_edits) =
         (running.rules() != before.rules(), before.edits_missing_from(&file.table));
-    Ok(Preview {
-        parsed: file.into_config(&settings.file),
-        has_changed,
-        dropped_edits,
-        kept_edits: running.unsaved_edits(),
-    })
+    Ok(Preview { parsed: file.into_config(&settings.file), has_changed, dropped_edits, kept_edits })
 }
 
 /// Returns the real servers of `config` that a start would take to have failed.

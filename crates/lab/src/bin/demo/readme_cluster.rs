@@ -130,7 +130,7 @@ fn apply(console: &Console, level: Verbosity, host: &Host, (shown, command): (&s
     let output = host.sh(command);
     assert_eq!(output.status, status, "{output}");
     for line in output.stdout.lines() {
-        let is_result = line.contains("FAILED") || line == "Applied.";
+        let is_result = line.contains("FAILED") || line.starts_with("Applied");
         console.output(if is_result { level } else { Verbosity::Details }, line);
     }
 }

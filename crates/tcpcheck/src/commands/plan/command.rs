@@ -12,15 +12,18 @@ use lvs_core::desired;
 use lvs_core::sys::netlink::ipvs;
 use lvs_core::sys::output::Results;
 use lvs_protocol::candidates::Kind;
-use lvs_protocol::options_file::{CheckCommand, Daemon, Invocation, PlanError, PlannedOptions, Presence};
+use lvs_protocol::options_file::{
+    ChangedOption, CheckCommand, Daemon, Invocation, PlanError, PlannedOptions, Presence,
+};
 use lvs_protocol::plan::{
     Difference, Health, Plan, RunningServices, Service, Settings, UnsavedEdits, digest,
 };
-use lvs_protocol::tcpcheck::{Client, Drained, Request, Status};
+use lvs_protocol::tcpcheck::{Client, Drained, Request, Status, UnusedCheck};
 
 use super::{new_checks, server_health};
 use crate::allowed_scripts::Programs;
 use crate::config::build_checks::configured_checks;
+use crate::config::check_options::masked;
 use crate::config::via_vip::all_vips;
 use crate::control::services_json::{add_check, describe};
 use crate::control::settings_json::summarize;
@@ -49,7 +52,7 @@ fn plan() -> anyhow::Result<Plan<Service>> {
         Err(PlanError::Invalid(why)) => return Err(UsageError(why.to_string()).into()),
         Err(e) => return Err(e.into()),
     };
-    let PlannedOptions { options, have_changed, have_other_changes, obstacle, warnings } = planned;
+    let PlannedOptions { options, have_changed, other_changes, obstacle, warnings } = planned;
     let mut args = options.with_implied();
     args.braces = presence.compatibility().into();
     args.id.apply();
@@ -70,12 +73,36 @@ fn plan() -> anyhow::Result<Plan<Service>> {
     plan.running = running.services;
     if let Some(loaded) = loaded.filter(|_| plan.has_changed) {
         plan.differences = differences(loaded, &summarize(&config));
-        plan.differences.extend(have_other_changes.then(|| Difference::Other("tcpcheck".to_owned())));
+        plan.differences.extend(option_differences(other_changes, plan.planned.len()));
         plan.differences.dedup();
         add_connections(&mut plan.running);
     }
+    plan.new_unused_checks = new_unused_checks(&args, &config);
     add_health(&mut plan, &config, &args)?;
     Ok(plan)
+}
+
+fn option_differences(options: Option<Vec<ChangedOption>>, services: usize) -> Vec<Difference> {
+    let Some(options) = options else { return vec![Difference::Other("tcpcheck".to_owned())] };
+
+    let mut differences = Vec::new();
+    for ChangedOption { name, old, new } in options {
+        let services = ["reset-after", "fail-open"].contains(&name.as_str()).then_some(services);
+        differences.push(Difference::Option { name: format!("--{name}"), old, new, services });
+    }
+    differences
+}
+
+fn new_unused_checks(args: &WatchArgs, config: &Config) -> Vec<UnusedCheck> {
+    let mut unused = args.checks.unused(&desired::keys(config).concat());
+    if unused.is_empty() {
+        return unused;
+    }
+
+    if let Ok(Some(status)) = Client::ask_first::<Status>(&Request::Status, TIMEOUT) {
+        unused.retain(|new| status.unused_checks.iter().all(|old| old.check != new.check));
+    }
+    unused.iter().map(masked).collect()
 }
 
 /// Adds the daemon's connection counts. They only lead to a note or a question, so the plan does not fail without them.

@@ -52,7 +52,7 @@ fn plan() -> Result<Plan<Vip>> {
         Err(PlanError::Invalid(why)) => return Err(Invalid(why.into()).into()),
         Err(e) => return Err(e.into()),
     };
-    let PlannedOptions { options: mut args, have_changed, have_other_changes, obstacle, warnings } = planned;
+    let PlannedOptions { options: mut args, have_changed, other_changes, obstacle, warnings } = planned;
     args.braces = presence.compatibility().into();
     args.id.apply();
 
@@ -97,6 +97,8 @@ fn plan() -> Result<Plan<Vip>> {
     plan.settling_time = differences::settling_time(&config);
     if is_running {
         plan.differences = differences::list(&routers, loaded, &config);
+        // The values stay unnamed, because one may be a password.
+        let have_other_changes = other_changes.is_none_or(|options| !options.is_empty());
         plan.differences.extend(have_other_changes.then(|| Difference::Other("vrrpd".to_owned())));
         plan.differences.dedup();
         plan.changed_trackers = differences::changed_trackers(loaded, &config);

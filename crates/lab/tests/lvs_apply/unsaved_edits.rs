@@ -1,0 +1,122 @@
+//! The edits that commands have made in the running table end only with a confirmation.
+
+use lab::fixtures::readme_setup::RULES_FILE;
+use lab::{Host, SECONDS, wait};
+
+use crate::cluster::Cluster;
+use crate::editor::{EDIT, answer, edit_with};
+use crate::files::{CANDIDATES, Setup, leaves_etc_alone};
+use crate::run::{lvs_apply, with_status};
+
+const MAINTENANCE: &str = "-e -t 10.0.0.111:80 -r 10.0.0.1:80 -g -w 0";
+const NEW_SCHEDULER: &str = r#"sed -i 's/-s rr/-s wrr/' "$1""#;
+
+fn kernel_table(host: &Host) -> String {
+    host.ok("ipvsadm -Sn")
+}
+
+#[test]
+fn edit_shows_a_weight_of_0_and_keeps_it_on_request() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    // The daemon has not yet seen this edit of the original ipvsadm.
+    host.ok(&format!("ipvsadm {MAINTENANCE}"));
+
+    leaves_etc_alone(host, || {
+        let run = edit_with(host, &format!(r#"cp "$1" /run/shown; {NEW_SCHEDULER}"#), "", "refused");
+        run.has_test("failed", "removal", MAINTENANCE);
+        lvs_apply(host, &format!("--rules {}", run.kept_copy()), "refused");
+        edit_with(host, "true", "", "refused");
+    });
+    assert!(host.read("/run/shown").ends_with(&format!("#unsaved: {MAINTENANCE}\n")));
+
+    edit_with(host, &format!(r#"{NEW_SCHEDULER}; sed -i 's/^#unsaved: -/-/' "$1""#), "", "applied");
+    assert_eq!(
+        host.read(RULES_FILE),
+        format!("{}{MAINTENANCE}\n", cluster.files.rules().replace("rr", "wrr"))
+    );
+    assert!(kernel_table(host).contains("10.0.0.1:80 -g -w 0"));
+}
+
+#[test]
+fn terminal_offers_to_apply_edit_or_quit() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    host.ok(&format!("ipvsctl {MAINTENANCE}"));
+    host.script("/run/editor", NEW_SCHEDULER);
+
+    let output = leaves_etc_alone(host, || answer(host, "y e q"));
+    assert!(output.status == 1 && output.stdout.matches("CONFIRM").count() == 2, "{output}");
+
+    let output = answer(host, "a");
+    assert!(output.status == 0 && output.stdout.contains("Apply anyway, edit or quit?"), "{output}");
+    assert_eq!(
+        [host.read(RULES_FILE), kernel_table(host)],
+        [(); 2].map(|()| cluster.files.rules().replace("rr", "wrr"))
+    );
+}
+
+#[test]
+fn answer_does_not_confirm_an_edit_that_came_after_the_question() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    host.ok("ipvsctl -e -t 10.0.0.111:80 -r 10.0.0.2:80 -g -w 5");
+    host.script("/run/editor", NEW_SCHEDULER);
+
+    let admin = format!(
+        "until grep -qs anyway /run/screen; do sleep 0.2; done; ipvsctl {MAINTENANCE}; echo a; sleep 20"
+    );
+    let script = format!("({admin}) | script -qfec '{EDIT}' /run/screen");
+    let output = leaves_etc_alone(host, || host.run_for(&["sh", "-c", &script], 60 * SECONDS));
+
+    assert!(output.status == 1 && output.stdout.contains("has changed during the tests"), "{output}");
+    assert!(kernel_table(host).contains("10.0.0.1:80 -g -w 0"));
+}
+
+#[test]
+fn unchanged_file_restores_the_table_once_confirmed() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    cluster.files.write_to(host, CANDIDATES);
+    host.ok("ipvsctl -d -t 10.0.0.111:80 -r 10.0.0.2:80");
+    host.ok("ipvsctl -e -t 10.0.0.111:80 -r 10.0.0.1:80 -g -w 5");
+    let edited = kernel_table(host);
+
+    leaves_etc_alone(host, || {
+        lvs_apply(host, "--rules /run/new-rules", "refused").has_test("failed", "removal", "2 unsaved edits");
+        lvs_apply(host, "--options /run/new-options", "unchanged");
+        lvs_apply(host, "--strict", "unchanged");
+        assert_eq!(kernel_table(host), edited);
+
+        lvs_apply(host, "--rules /run/new-rules --yes", "applied");
+    });
+    assert_eq!(kernel_table(host), cluster.files.rules());
+    assert_eq!(host.tcpcheck_status().unsaved_changes, Some(0));
+}
+
+#[test]
+fn changed_file_replaces_the_table_without_a_question() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    host.ok(&format!("ipvsctl {MAINTENANCE}"));
+    let rules = cluster.files.rules().replace("rr", "wrr");
+
+    with_status(host.input("lvs-apply --json --rules -", &rules), "applied");
+    wait(5 * SECONDS, "the new table", || kernel_table(host) == rules);
+}
+
+#[test]
+fn editor_without_a_change_applies_an_edit_in_place_only_once_confirmed() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    host.write(RULES_FILE, &cluster.files.rules().replace("rr", "wrr"));
+
+    edit_with(host, "true", "", "refused");
+
+    // The reload for new options would load that file too.
+    host.ok(&format!("ipvsctl {MAINTENANCE}"));
+    let run = edit_with(host, r#"sed -i s/healthz/ready/ "$1""#, "options", "refused");
+    run.has_test("failed", "removal", MAINTENANCE);
+
+    edit_with(host, "true", "--yes", "applied");
+}

@@ -1,0 +1,62 @@
+//! Tests that this director's firewall admits the clients of each new service.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+use lvs_core::addr::{Endpoint, Family};
+use lvs_core::ipvs::table::Protocol;
+use lvs_core::runtime::firewall::{Inbound, Ruleset};
+use lvs_protocol::paths::Transport;
+use lvs_protocol::plan::Service;
+
+use super::{Code, Verdict};
+use crate::director::Director;
+
+/// Each new port is evaluated against every rule, and a Kubernetes node has many thousands of rules.
+const MAX_RULE_EVALUATIONS: usize = 2_000_000;
+
+type Port = (Protocol, SocketAddr);
+
+/// Returns the addresses and ports that only the planned services have.
+pub(crate) fn new_ports(Director { services, .. }: &Director) -> BTreeSet<Port> {
+    &ports(&services.planned) - &ports(&services.running)
+}
+
+fn ports(services: &[Service]) -> BTreeSet<Port> {
+    let mut ports = BTreeSet::new();
+    for service in services {
+        let protocol = match service.protocol {
+            Transport::Tcp => Protocol::Tcp,
+            Transport::Udp => Protocol::Udp,
+            Transport::Sctp => Protocol::Sctp,
+        };
+        ports.extend(service.addresses.iter().map(|address| (protocol, *address)));
+    }
+    ports
+}
+
+/// Fails for each port whose first packet is certain to be dropped. `rules` is `None` if they cannot be listed.
+pub(crate) fn evaluate(ports: &BTreeSet<Port>, rules: Option<&Ruleset>) -> Vec<Verdict> {
+    let is_small =
+        |rules: &&Ruleset| ports.len().saturating_mul(rules.rules().count()) <= MAX_RULE_EVALUATIONS;
+    let Some(rules) = rules.filter(is_small) else {
+        return vec![
+            Code::Firewall.note("not tested: whether the firewall admits the new services".to_owned()),
+        ];
+    };
+
+    let mut verdicts = Vec::new();
+    for &(protocol, address) in ports {
+        let to = Endpoint::new(address.ip(), address.port());
+        let number = u8::try_from(protocol.number()).unwrap_or_default();
+        let packet = Inbound::new(None, Family::of(to.addr), number).to(to.addr);
+        let packet = if to.port == 0 { packet } else { packet.port(to.port) };
+
+        if let Some(drop) = rules.drops(&packet).first() {
+            let message = format!("the firewall drops new connections to {protocol} {to} ({})", drop.rule);
+            let help = format!("to open the port, run: {}", drop.open_command(protocol, to));
+            verdicts.push(Code::Firewall.failed(message, help));
+        }
+    }
+    verdicts
+}
