@@ -25,7 +25,9 @@ use lvs_protocol::vrrpd::SyncState;
 use serde::de::DeserializeOwned;
 
 use crate::evidence::{CheckStatus, ConfigFinding, Daemons, Evidence, Failure, Observed, Table, VrrpStatus};
-use crate::observe::{connections, hash_order, layout, network, programs, run_directories, sockets, units};
+use crate::observe::{
+    connections, hash_order, ipvsadm_service, layout, network, programs, run_directories, sockets, units,
+};
 use crate::subprocess::Job;
 
 /// The time limit for all subprocesses, which keeps a run under 5 seconds. Unfinished checks are reported as unknown.
@@ -58,7 +60,7 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
     let mut evidence = Evidence { host: config::host_name(), config, daemons, ..Evidence::default() };
     evidence.kernel = KernelVersion::running();
     evidence.network.addresses = config::addresses();
-    evidence.scripts_dir = programs::scripts_dir();
+    evidence.ipvsadm_service = evidence.config.has_rules.then(ipvsadm_service::read).flatten();
     let is_real_server = is_real_server(&evidence, has_daemon);
     evidence.is_director = has_daemon || !is_real_server;
     let (path, id) = (evidence.config.file.clone(), config::env().id);

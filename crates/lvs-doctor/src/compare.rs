@@ -65,25 +65,22 @@ pub(crate) fn compare(reports: &[Report]) -> Result<Report> {
         }
     }
     hash_order::compare(&nodes, &mut found);
-    if let Some(file) = nodes.iter().find_map(|node| node.state.rules_file.as_ref()) {
-        adapt_to_rules(file, &mut found);
+    if nodes.iter().any(|node| node.state.rules_file.is_some()) {
+        adapt_to_rules(&mut found);
     }
     own_problems::add(reports, &mut found);
     Ok(found.into_report(nodes.iter().map(|node| node.host).collect::<Vec<_>>().join(", ")))
 }
 
 /// Replaces the fixes that edit keepalived.conf, for directors that have a rules file.
-fn adapt_to_rules(file: &str, found: &mut Problems) {
+fn adapt_to_rules(found: &mut Problems) {
     for problem in &mut found.0 {
         problem.fix = match (problem.fix.as_str(), &problem.code) {
             (ALIGN, Code::ServiceDiffers) => {
-                format!(
-                    "on each director: vi {} && lvs-apply --strict  # make them agree; save any unsaved edits first",
-                    word(file)
-                )
+                "on each director: lvs-apply --edit  # make them agree".to_owned()
             }
             (ALIGN, _) => {
-                "give vrrpd the same settings on each director, then run lvs-apply --strict".to_owned()
+                "on each director: lvs-apply --edit options  # give vrrpd the same settings".to_owned()
             }
             (USE_UNICAST, _) => {
                 "let the network pass VRRP multicast; unicast needs a keepalived.conf".to_owned()

@@ -31,6 +31,7 @@ use serde::Deserialize;
 use crate::config_summary::ConfigSummary;
 use crate::observe::connections::Entry;
 use crate::observe::hash_order::HashOrder;
+use crate::observe::ipvsadm_service::IpvsadmService;
 use crate::observe::layout::Layout;
 use crate::observe::network::Network;
 use crate::observe::programs::Privileges;
@@ -44,12 +45,12 @@ pub(crate) struct Evidence {
     pub host: String,
     pub kernel: Option<KernelVersion>,
     pub is_director: bool,
-    /// The directory in which copy-director.sh is installed.
-    pub scripts_dir: PathBuf,
     pub network: Network,
     pub config: Configuration,
     pub daemons: Daemons,
     pub options: Vec<Options>,
+    /// It is read only beside `tcpcheck watch --rules`.
+    pub ipvsadm_service: Option<IpvsadmService>,
     pub ipvs: Ipvs,
     pub probes: Probes,
     pub rules: Observed<Ruleset>,
@@ -180,6 +181,8 @@ pub(crate) struct Configuration {
     pub has_vrrp_options: bool,
     /// The file of vrrpd, if that is not `file`.
     pub vrrp_file: Option<String>,
+    /// True if the default keepalived.conf exists, which a daemon without other options would read.
+    pub has_keepalived_conf: bool,
     pub model: Observed<Config>,
     /// The summary of `model`; empty without one.
     pub summary: ConfigSummary,

@@ -2,6 +2,7 @@
 
 mod bonded_site;
 mod faults;
+mod fixes;
 mod healthy;
 mod loopback_vip;
 mod networks;

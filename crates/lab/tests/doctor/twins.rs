@@ -17,7 +17,7 @@ END
 }"#;
 
 /// Returns `script`, preceded by functions that start the daemons as the units do.
-fn with_units(script: &str) -> String {
+pub(crate) fn with_units(script: &str) -> String {
     let [tcpcheck, vrrpd] = units::DIRECTOR.map(units::command);
     format!(
         "{CONFIGURE}; start_tcpcheck() {{ [ ! -e $F ] || configure; start tcpcheck {tcpcheck}; }}
@@ -26,7 +26,7 @@ fn with_units(script: &str) -> String {
 }
 
 /// Returns a healthy cluster whose master is d1.
-fn twins() -> DoctorCluster {
+pub(crate) fn twins() -> DoctorCluster {
     let first_boot = "case $(uname -n) in r?) start page lab app page 81;; d2) start_vrrpd() { :; };; esac";
     let cluster = DoctorCluster::start(Topology::Direct, &with_units(first_boot));
     cluster.sh("d2", &with_units("start_vrrpd"));
@@ -102,7 +102,7 @@ fn lost_rules_are_a_warning_before_a_boot_and_critical_after_it() {
     let found = wait_for_report(master, "the empty table", |r| r["problems"][0]["code"] == "empty-table");
     assert!(found["status"] == "critical" && !cluster.serves(), "{found}");
     let fix = found["problems"][0]["fix"].as_str().unwrap();
-    cluster.sh("d1", &format!("vi() {{ cp /run/rules $1; }}; {fix}"));
+    cluster.sh("d1", &format!("EDITOR='cp /run/rules' {fix}"));
     cluster.wait_for_service();
 }
 
@@ -115,7 +115,7 @@ fn options_are_reported_until_they_are_valid_and_applied() {
         let found = report(master);
         assert!(found["status"] == "warning" && found["problems"][0]["code"] == "invalid-options", "{found}");
         let fix = found["problems"][0]["fix"].as_str().unwrap();
-        cluster.sh("d1", &format!("vi() {{ cp /run/options $2; }}; {fix}"));
+        cluster.sh("d1", &format!("EDITOR='cp /run/options' {fix}"));
     }
 
     cluster.sh("d1", "sed -i 's/--interval 1s/--interval 2s/' /etc/default/lvs-tools");

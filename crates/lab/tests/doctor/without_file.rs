@@ -71,7 +71,9 @@ fn typed_changes_are_compared_and_noted_until_saved() {
         assert!(problems.contains(difference) && !problems.contains("keepalived"), "{problems}");
     }
     assert_healthy(cluster.host("d1"), &["unsaved-changes"]);
-    cluster.apply("d1", report(cluster.host("d1"))["notes"][0]["fix"].as_str().unwrap());
+    let found = report(cluster.host("d1"));
+    let fix = found["notes"][0]["fix"].as_str().unwrap();
+    cluster.apply("d1", &format!("EDITOR='sed -i s/^#unsaved:.//' {fix}"));
     assert_healthy(cluster.host("d1"), &[]);
 }
 

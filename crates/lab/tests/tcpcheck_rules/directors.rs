@@ -385,7 +385,7 @@ fn drain_that_a_reboot_has_lost_becomes_a_warning_after_a_minute() {
         let warnings = warnings(twin);
         let fix = warnings[0]["fix"].as_str().expect("a fix");
         let comparison = format!("lvs-doctor compare <(lvs-doctor --json) <(ssh {other} lvs-doctor --json)");
-        assert!(fix.starts_with(&comparison) && fix.ends_with("copy-director.sh FROM TO"), "{warnings:?}");
+        assert!(fix.starts_with(&comparison) && fix.contains("repeat the drain"), "{warnings:?}");
     }
     twins[0].host.ok("tcpcheck drain 10.0.0.1");
     expect_on_both(&twins, "equal");

@@ -58,6 +58,7 @@ pub(super) fn load(
     config.has_vrrp_options = of_vrrpd.is_none()
         && (daemons.vrrp_before.is_some() || options_file::value(Daemon::Vrrpd, "--vip").is_some());
     config.vrrp_file = of_vrrpd.map(|own| own.file).filter(|own| named.is_none() && *own != config.file);
+    config.has_keepalived_conf = !is_missing(config::DEFAULT_PATH);
     use_instances_of_vrrpd(&mut config, daemons);
     config.summary = summarize(&config, daemons);
     Ok(config)

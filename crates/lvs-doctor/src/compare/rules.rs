@@ -1,14 +1,13 @@
 //! Compares what only directors with `tcpcheck watch --rules` report: the checksums, the check options and the saved files.
 
-use lvs_core::shell::word;
 use lvs_protocol::checksums::{ComparedState, Part};
 
 use super::{ALIGN, Node};
 use crate::report::Severity::{Note, Warning};
 use crate::report::{Code, Problems};
 
-const ALIGN_OPTIONS: &str = "make TCPCHECK_OPTIONS equal on the directors, then run lvs-apply --strict";
-const ALIGN_DRAINS: &str = "repeat the drains on the other director, or run copy-director.sh";
+const ALIGN_OPTIONS: &str = "on each director: lvs-apply --edit options  # make TCPCHECK_OPTIONS equal";
+const ALIGN_DRAINS: &str = "repeat the drains on the other director";
 
 /// Reports the differences between two directors that `found` does not have yet.
 pub(super) fn compare(a: Node<'_>, b: Node<'_>, found: &mut Problems) {
@@ -84,6 +83,6 @@ fn saved_tables(a: Node<'_>, b: Node<'_>, found: &mut Problems) {
         None => ("each director", a),
     };
     let file = node.state.rules_file.as_deref().unwrap_or_default();
-    let fix = format!("on {place}: ipvsctl save {}", word(file));
+    let fix = format!("on {place}: lvs-apply --edit  # make the files agree");
     found.add(Warning, Code::SavedTableDiffers, file, &cause, &fix);
 }

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use lvs_core::compatibility::Compatibility;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::shell::word;
 use lvs_protocol::config_source::{APPLY_COMMAND, hint_for_rules};
@@ -14,6 +15,8 @@ use crate::observe::layout::Layout;
 use crate::observe::network::Network;
 
 pub(super) const RELOAD_ALL: &str = "vrrpd reload --all";
+const EDIT_RULES: &str = "lvs-apply --edit";
+const EDIT_OPTIONS: &str = "lvs-apply --edit options";
 
 /// Returns the command that applies a changed file. That is the untested `reload` only if lvs-apply cannot handle this host.
 pub(super) fn apply_or<'a>(evidence: &Evidence, reload: &'a str) -> &'a str {
@@ -32,8 +35,32 @@ fn suits_lvs_apply(Evidence { config, daemons, .. }: &Evidence) -> bool {
     }
 }
 
+/// Returns true if `lvs-apply --edit` works here, which it does if neither daemon reads a keepalived.conf.
+fn edits_copies(evidence @ Evidence { config, daemons, .. }: &Evidence) -> bool {
+    let reads_config = config.vrrp_file.is_some() || config.is_file_read && !config.has_rules;
+    let would_read_default = config.has_keepalived_conf && !(config.has_rules && config.has_vrrp_options);
+    !reads_config
+        && !would_read_default
+        && daemons.deployment.compatibility() == Compatibility::Native
+        && suits_lvs_apply(evidence)
+}
+
+/// Returns the command that edits a copy of `file`, and installs it only if it passes the tests, if there is one.
+pub(super) fn tested_edit(evidence: &Evidence, file: &str) -> Option<&'static str> {
+    if !edits_copies(evidence) {
+        None
+    } else if file == options_file::PATH {
+        Some(EDIT_OPTIONS)
+    } else {
+        (evidence.config.has_rules && file == evidence.config.file).then_some(EDIT_RULES)
+    }
+}
+
 /// Returns the fix that makes `change` in the configuration, and applies it.
 pub(super) fn edit(evidence: &Evidence, change: &str) -> String {
+    if let Some(command) = tested_edit(evidence, &evidence.config.file) {
+        return format!("{command}  # {change}");
+    }
     format!("vi {}{}  # {change}", word(&evidence.config.file), and_apply(evidence))
 }
 
@@ -41,8 +68,8 @@ pub(super) fn edit(evidence: &Evidence, change: &str) -> String {
 /// because `ipvsctl -E` and `-e` reset every option that is not repeated.
 pub(super) fn edit_service(evidence: &Evidence, in_conf: &str, in_rules: &str) -> String {
     let fix = edit(evidence, if evidence.config.is_table { in_rules } else { in_conf });
-    // The reload would drop the unsaved changes.
-    if evidence.config.has_unsaved_changes && !has_edited_rules(evidence) {
+    // After an edit in place, the reload would drop the unsaved changes.
+    if evidence.config.has_unsaved_changes && !has_edited_rules(evidence) && !edits_copies(evidence) {
         return format!("{} && {fix}", save(&evidence.config.file));
     }
     fix
@@ -61,7 +88,16 @@ fn has_edited_rules(Evidence { config, daemons, .. }: &Evidence) -> bool {
 /// Returns the fix for a rules file that differs from the running table. If both have changed, the admin must choose.
 pub(super) fn reconcile_rules(evidence: &Evidence) -> String {
     let (file, apply) = (&evidence.config.file, apply_or(evidence, "tcpcheck reload"));
-    if !has_edited_rules(evidence) {
+    let config = &evidence.config;
+    let is_invalid = config.saved_table.is_none() && !config.has_no_saved_rules;
+    if is_invalid && edits_copies(evidence) {
+        return format!("{EDIT_RULES}  # correct the file; 'lvs-apply -n' shows its errors");
+    }
+
+    // A save would erase the file's comments, and keep a wrong or temporary change for good.
+    if config.has_unsaved_changes && !config.has_no_saved_rules && edits_copies(evidence) {
+        format!("{EDIT_RULES}  # it shows the unsaved changes, to keep or to drop")
+    } else if !has_edited_rules(evidence) {
         save(file)
     } else if evidence.config.has_unsaved_changes {
         let choice = format!("'{apply}' keeps only the file's changes, 'ipvsctl save' only the table's");
@@ -80,9 +116,11 @@ pub(super) fn edit_vrrp(evidence: &Evidence, change: &str) -> String {
     }
 }
 
-/// Like [`edit_vrrp`], for the password. lvs-apply does not notice a change in the file of `--password-file`.
+/// Like [`edit_vrrp`], for the password.
 pub(super) fn edit_password(evidence: &Evidence, change: &str) -> String {
-    if evidence.config.has_vrrp_options && evidence.daemons.options_checksum(Daemon::Vrrpd).is_some() {
+    let has_options =
+        evidence.config.has_vrrp_options && evidence.daemons.options_checksum(Daemon::Vrrpd).is_some();
+    if has_options && !edits_copies(evidence) {
         return format!("vi {} && {RELOAD_ALL}  # {change}", options_file::PATH);
     }
     edit_vrrp(evidence, change)
@@ -120,6 +158,7 @@ pub(super) fn change_interface(evidence: &Evidence, interface: &str) -> String {
 /// Returns the commands that change a daemon's options. A typo must not stop the daemon.
 pub(super) fn edit_options(evidence: &Evidence, daemon: Daemon, change: &str) -> String {
     match apply_options(evidence, daemon) {
+        Some(_) if edits_copies(evidence) => format!("{EDIT_OPTIONS}  # {change}"),
         Some(apply) => format!("vi {} && {apply}  # {change}", options_file::PATH),
         None => format!("restart {} with other options  # {change}", daemon.name()),
     }

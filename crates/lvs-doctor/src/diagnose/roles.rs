@@ -8,7 +8,7 @@ use lvs_protocol::doctor::{Service, Verdict};
 use lvs_protocol::findings;
 
 use super::host::loopback_role::{self, Role};
-use super::host::{config_findings, daemons, kernel, next_boot, options, real_server};
+use super::host::{config_findings, daemons, ipvsadm_service, kernel, next_boot, options, real_server};
 use super::services::{
     floating_ips, health_checks, ipvs_table, reverse_path, rs_prep_findings, virtual_services,
 };
@@ -82,6 +82,7 @@ fn diagnose_director(evidence: &Evidence, max_release: Duration, found: &mut Pro
     options::diagnose(evidence, found);
     next_boot::disabled_units(&evidence.daemons.units, found);
     next_boot::enabled_keepalived(&evidence.daemons.units, found);
+    ipvsadm_service::diagnose(evidence, found);
     config_findings::diagnose(evidence, found);
     vrrp::diagnose(evidence, max_release, found);
     connection_sync::diagnose(evidence, found);

@@ -2,6 +2,7 @@
 
 pub(crate) mod connections;
 pub(crate) mod hash_order;
+pub(crate) mod ipvsadm_service;
 pub(crate) mod layout;
 pub(crate) mod network;
 pub(crate) mod programs;

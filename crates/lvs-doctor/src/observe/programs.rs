@@ -1,7 +1,7 @@
 //! Finds out what runs on this host, with which options, and what could run.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use caps::{CapSet, Capability};
 use lvs_core::sys::process::discovery;
@@ -12,14 +12,6 @@ pub(crate) struct Process {
     pub name: String,
     /// True if a signal has stopped the process.
     pub is_stopped: bool,
-}
-
-/// Returns the directory of the scripts that were installed with this program, or else that of the packages.
-pub(crate) fn scripts_dir() -> PathBuf {
-    let below = |prefix: &Path| prefix.join("share/lvs-tools");
-    let program = std::env::current_exe().unwrap_or_default();
-    let own = program.ancestors().nth(2).map(below).filter(|directory| directory.is_dir());
-    own.unwrap_or_else(|| below(Path::new("/usr")))
 }
 
 pub(crate) fn processes() -> Vec<Process> {

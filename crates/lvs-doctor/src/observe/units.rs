@@ -23,28 +23,31 @@ pub(crate) struct Units {
 }
 
 pub(crate) fn read() -> Units {
-    let mut dependency_dirs = Vec::new();
-    for dir in UNIT_DIRS.map(Path::new) {
-        for name in file::list_dir(dir).into_iter().flatten() {
-            let path = dir.join(name);
-            if path.extension().is_some_and(|kind| kind == "wants" || kind == "requires") {
-                dependency_dirs.push(path);
-            }
-        }
-    }
-    let mut units = Units::default();
-    for unit in UNITS {
-        if Path::new(&format!("/run/systemd/units/invocation:{unit}")).is_symlink() {
-            units.active.insert(unit);
-        }
-        if dependency_dirs.iter().any(|dir| dir.join(unit).is_symlink()) {
-            units.enabled.insert(unit);
-        }
-    }
+    let mut units = Units {
+        active: UNITS.into_iter().filter(|unit| is_active(unit)).collect(),
+        enabled: UNITS.into_iter().filter(|unit| is_enabled(unit)).collect(),
+    };
 
     // Masking a unit leaves the links that enabled it.
     if is_masked("keepalived") {
         units.enabled.remove(KEEPALIVED);
     }
     units
+}
+
+pub(super) fn is_active(unit: &str) -> bool {
+    Path::new(&format!("/run/systemd/units/invocation:{unit}")).is_symlink()
+}
+
+pub(super) fn is_enabled(unit: &str) -> bool {
+    for dir in UNIT_DIRS.map(Path::new) {
+        for name in file::list_dir(dir).into_iter().flatten() {
+            let path = dir.join(name);
+            let has_dependencies = path.extension().is_some_and(|kind| kind == "wants" || kind == "requires");
+            if has_dependencies && path.join(unit).is_symlink() {
+                return true;
+            }
+        }
+    }
+    false
 }

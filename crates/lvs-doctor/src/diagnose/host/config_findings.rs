@@ -62,11 +62,15 @@ pub(in crate::diagnose) fn add(
         Code::NoProgram | Code::AuthHmac => fixes::and_reload(evidence),
         _ => fixes::and_apply(evidence),
     };
+    let edit = match fixes::tested_edit(evidence, file) {
+        Some(command) => command.to_owned(),
+        None => format!("vi +{line} {}{reload}", word(file)),
+    };
     let fix = match (&finding.unexecutable_script, help) {
         (Some(path), _) => format!("chmod +x {}{reload}", shell::path(path)),
         (_, Some(command)) if code == Code::VrrpFirewall => command.clone(),
-        (_, Some(help)) => format!("vi +{line} {}{reload}  # {help}", word(file)),
-        (_, None) => format!("vi +{line} {}{reload}", word(file)),
+        (_, Some(help)) => format!("{edit}  # {help}"),
+        (_, None) => edit,
     };
     found.add(severity, code, format!("{file}:{line}"), &format!("{file}:{line}: {message}"), &fix);
 }

@@ -2,6 +2,7 @@
 
 pub(super) mod config_findings;
 pub(super) mod daemons;
+pub(super) mod ipvsadm_service;
 pub(super) mod kernel;
 pub(super) mod loopback_role;
 pub(super) mod next_boot;

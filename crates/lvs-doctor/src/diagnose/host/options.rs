@@ -48,7 +48,10 @@ fn add(evidence: &Evidence, options: &Options, finding: &ConfigFinding, found: &
         _ => (Hint, finding.code.clone()),
     };
     let apply = fixes::apply_options(evidence, options.daemon).unwrap_or(format!("{name} check --options"));
-    let mut fix = format!("vi +{line} {} && {apply}", word(file));
+    let mut fix = match fixes::tested_edit(evidence, file) {
+        Some(command) => command.to_owned(),
+        None => format!("vi +{line} {} && {apply}", word(file)),
+    };
     if let Some(help) = help {
         fix += &format!("  # {help}");
     }

@@ -1,11 +1,13 @@
 //! A fix must be safe to run on every director, and a report must claim only what was observed.
 
+use lvs_protocol::checksums::Checksum;
 use lvs_protocol::sysctl_command::set_permanently;
 
 use super::*;
 use crate::evidence::{Table, TableService};
+use crate::observe::ipvsadm_service::IpvsadmService;
 use crate::observe::layout::Layout;
-use crate::report::Problem;
+use crate::report::{Problem, Severity};
 
 /// Returns the problem or note with this code.
 #[track_caller]
@@ -38,6 +40,7 @@ fn gateway_without_an_uplink_releases_only_to_a_successor() {
 fn with_rules(mut evidence: Evidence) -> Evidence {
     let config = &mut evidence.config;
     (config.file, config.has_rules, config.is_table) = ("/etc/lvs/rules".to_owned(), true, true);
+    config.saved_table = Some(Checksum::of(""));
     let loaded = json!({"file": config.file, "id": "", "changed_on_disk": false});
     evidence.daemons.checks = check_status(json!({"config": loaded}));
     evidence
@@ -55,7 +58,7 @@ fn instance_beside_a_rules_file_is_edited_in_its_own_file() {
 fn changed_rules_file_is_reloaded_only_if_that_loses_nothing() {
     for (is_empty, has_unsaved_changes, command) in [
         (false, false, "lvs-apply --strict"),
-        (false, true, "ipvsctl diff /etc/lvs/rules"),
+        (false, true, "lvs-apply --edit  #"),
         (true, false, "ipvsctl save /etc/lvs/rules"),
         (true, true, "ipvsctl save /etc/lvs/rules"),
     ] {
@@ -95,6 +98,9 @@ fn service_is_changed_without_losing_its_other_options_or_unsaved_changes() {
     evidence.config.has_unsaved_changes = true;
     let server = &mut evidence.ipvs.table.edit().services[0].servers[0];
     (server.upper_threshold, server.active_connections) = (1, 1);
+    assert_eq!(finding(&evidence, &Code::Overloaded).fix, "lvs-apply --edit  # raise -x");
+
+    evidence.config.vrrp_file = Some("/etc/vrrp.conf".to_owned());
     let fix = finding(&evidence, &Code::Overloaded).fix;
     assert!(
         fix.starts_with("ipvsctl save /etc/lvs/rules && vi /etc/lvs/rules && lvs-apply --strict"),
@@ -197,7 +203,18 @@ fn different_vips_are_repaired_by_a_reload_instead_of_a_copy() {
     status.directors = from_value(json!([other])).unwrap();
     status.options_checksum = Some(String::new());
     let fix = finding(&evidence, &Code::DirectorsDiffer).fix;
-    assert!(fix.starts_with("vi /etc/default/lvs-tools && lvs-apply --strict"), "{fix}");
+    assert!(fix.starts_with("lvs-apply --edit options  #"), "{fix}");
+}
+
+#[test]
+fn ipvsadm_service_is_a_problem_only_if_it_would_load_rules() {
+    for (is_in_use, has_rules, severity) in
+        [(true, true, Severity::Warning), (true, false, Severity::Note), (false, true, Severity::Note)]
+    {
+        let mut evidence = with_rules(balancer("tcp", &[]));
+        evidence.ipvsadm_service = Some(IpvsadmService { is_in_use, has_rules, ..IpvsadmService::default() });
+        assert_eq!(finding(&evidence, &Code::IpvsadmService).severity, severity);
+    }
 }
 
 #[test]

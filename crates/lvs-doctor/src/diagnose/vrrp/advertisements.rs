@@ -1,6 +1,7 @@
 //! Finds out why the routers of a VRRP instance miss or reject each other's advertisements.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use lvs_core::addr::Family;
 use lvs_core::runtime::firewall::{Action, Inbound, Rule, Translation};
@@ -131,6 +132,12 @@ fn rejected(evidence: &Evidence, name: &str, counter: &str, found: &mut Problems
             return found.add(Warning, Code::AdvertRejected, name, &cause, "vrrpd status");
         }
     };
+    if let Some((other, vip)) = missing_vip(evidence, name).filter(|_| code == Code::VridConflict) {
+        let cause = format!("{name}: {other} lacks the VIP {vip} so far");
+        let fix = fixes::edit_vrrp(evidence, &format!("add {vip} there, or remove it here"));
+        return found.add(Warning, code, name, &cause, &format!("on {other}: {fix}"));
+    }
+
     let setting = fixes::vrrp_setting(evidence, keyword);
     let cause = format!("{name} receives advertisements with its VRID that do not match its {setting}");
     let change = format!("make the directors agree on {setting}, or give another cluster its own VRID");
@@ -139,4 +146,16 @@ fn rejected(evidence: &Evidence, name: &str, counter: &str, found: &mut Problems
         _ => fixes::edit_vrrp(evidence, &change),
     };
     found.add(Warning, code, name, &cause, &fix);
+}
+
+/// Returns another director, and a VIP of this instance that it is known to lack, as it does halfway through a change.
+fn missing_vip(evidence: &Evidence, instance: &str) -> Option<(IpAddr, IpAddr)> {
+    for other in evidence.daemons.vrrp.get()?.directors.iter().flatten() {
+        if let Some(vip) =
+            other.missing_vips.iter().find(|vip| evidence.config.instance_of(**vip) == Some(instance))
+        {
+            return Some((other.address, *vip));
+        }
+    }
+    None
 }

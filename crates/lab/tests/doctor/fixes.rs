@@ -1,0 +1,140 @@
+//! In the recommended setup, each fix that changes a director's files or table ends its finding, and edits no file in place.
+//!
+//! `twins` runs the fixes for lost rules, for invalid and unapplied options, and for a harmful edit in place.
+#![allow(clippy::expect_used)]
+
+use lab::fixtures::doctor_cluster::{DoctorCluster, wait_for_report};
+use lab::{SECONDS, wait};
+use serde_json::Value;
+
+use crate::twins::twins;
+
+const RULES: &str = "/etc/lvs/rules";
+const RESTORE_RULES: &str = "cp /run/rules";
+const RESTORE_OPTIONS: &str = "cp /run/options";
+const KEEP_UNSAVED: &str = "sed -i s/^#unsaved:.-/-/";
+
+fn finding<'a>(report: &'a Value, code: &str) -> Option<&'a Value> {
+    let all =
+        ["problems", "notes"].into_iter().flat_map(|list| report[list].as_array().into_iter().flatten());
+    all.into_iter().find(|finding| finding["code"] == code)
+}
+
+/// Waits for a finding on d1, and runs its fix there with `editor`.
+#[track_caller]
+fn paste_fix(cluster: &DoctorCluster, code: &str, editor: &str) -> Value {
+    let report = wait_for_report(cluster.host("d1"), code, |report| finding(report, code).is_some());
+    let found = finding(&report, code).expect("the finding");
+    let fix = found["fix"].as_str().expect("a fix");
+
+    assert!(!fix.contains("vi ") && !fix.contains("sed "), "{fix}");
+    cluster.sh("d1", &format!("export EDITOR='{editor}'; {fix}"));
+    found.clone()
+}
+
+#[track_caller]
+fn fix_ends_finding(cluster: &DoctorCluster, code: &str, editor: &str) -> Value {
+    let found = paste_fix(cluster, code, editor);
+    wait_for_report(cluster.host("d1"), &format!("the end of {code}"), |report| {
+        finding(report, code).is_none()
+    });
+    cluster.wait_for_service();
+    found
+}
+
+#[test]
+fn fixes_of_the_rules_and_the_table() {
+    let cluster = twins();
+    // With a backup, the VIP would move away from some of these faults.
+    cluster.sh("d2", "stop vrrpd");
+    let server = "-t 10.0.0.100:80 -r 10.0.0.12:80 -g";
+
+    for (cause, code, editor) in [
+        (format!("echo '--oops' >>{RULES}"), "config-changed", RESTORE_RULES),
+        (format!("echo '--oops' >>{RULES}"), "config-invalid", RESTORE_RULES),
+        (format!("sed -i 's/-w 1/-w 2/' {RULES}"), "config-changed", "false"),
+        (format!("echo '# web' >>{RULES}; ipvsctl -e {server} -w 3"), "unsaved-changes", KEEP_UNSAVED),
+        (
+            format!(
+                "grep -q '# web' {RULES} && echo '-E -t 10.0.0.100:80 -s sh' >>{RULES} && echo '-e {server} -w 0' >>{RULES} && tcpcheck reload"
+            ),
+            "no-fallback",
+            RESTORE_RULES,
+        ),
+        ("tcpcheck drain 10.0.0.12".to_owned(), "drained", "false"),
+    ] {
+        cluster.sh("d1", &cause);
+        fix_ends_finding(&cluster, code, editor);
+    }
+
+    cluster.sh("d1", "ipvsctl -D -t 10.0.0.100:80");
+    fix_ends_finding(&cluster, "empty-table", "false");
+}
+
+#[test]
+fn fixes_of_the_options() {
+    let cluster = twins();
+
+    for (edit, code) in [
+        ("s|--via vip|& --check 10.0.0.100:8080=ping://|", "check-without-service"),
+        ("s|--interval 1s|--interval 2s|", "directors-differ"),
+    ] {
+        cluster.sh("d1", &format!("sed -i '{edit}' /etc/default/lvs-tools; vrrpd reload --all"));
+        if code == "directors-differ" {
+            // A difference counts only after a minute.
+            lab::pause(50 * SECONDS);
+        }
+        fix_ends_finding(&cluster, code, RESTORE_OPTIONS);
+    }
+}
+
+#[test]
+fn debians_ipvsadm_service_is_named_and_its_services_are_moved_first() {
+    let cluster = twins();
+    let syslog = "-A -u 10.0.0.100:514 -s rr\n-a -u 10.0.0.100:514 -r 10.0.0.11:514 -g -w 1\n";
+    let master = cluster.host("d1");
+    cluster.sh(
+        "d1",
+        "touch /etc/init.d/ipvsadm; mkdir -p /etc/rc2.d; ln -sf ../init.d/ipvsadm /etc/rc2.d/S01ipvsadm",
+    );
+    master.write("/etc/ipvsadm.rules", syslog);
+    master.write("/etc/default/ipvsadm", "AUTO=\"false\"\n");
+    wait_for_report(master, "no finding", |report| finding(report, "ipvsadm-service").is_none());
+
+    master.write("/etc/default/ipvsadm", "AUTO=\"true\"\n");
+    master.script("/run/append", r#"cat /etc/ipvsadm.rules >>"$1""#);
+    cluster.sh("d1", "ipvsadm -R </etc/ipvsadm.rules");
+    assert_eq!(paste_fix(&cluster, "ipvsadm-service", "/run/append")["severity"], "warning");
+    assert!(master.read(RULES).ends_with(syslog));
+
+    fix_ends_finding(&cluster, "ipvsadm-service", "false");
+}
+
+#[test]
+fn rhels_ipvsadm_service_is_named_while_it_is_enabled() {
+    let cluster = twins();
+    let master = cluster.host("d1");
+    cluster.sh("d1", "rm -f /etc/init.d/ipvsadm /etc/rc?.d/*ipvsadm; mkdir -p /etc/sysconfig; cp /run/rules /etc/sysconfig/ipvsadm");
+    wait_for_report(master, "no finding", |report| finding(report, "ipvsadm-service").is_none());
+
+    let wants = "/etc/systemd/system/multi-user.target.wants";
+    cluster.sh("d1", &format!("mkdir -p {wants}; ln -s /usr/lib/systemd/system/ipvsadm.service {wants}"));
+
+    assert_eq!(fix_ends_finding(&cluster, "ipvsadm-service", "false")["severity"], "warning");
+}
+
+#[test]
+fn sync_daemon_with_another_id_is_replaced() {
+    let cluster = twins();
+
+    for (name, role) in [("d2", "backup"), ("d1", "master")] {
+        let daemons = || cluster.host(name).ok("ipvsctl -L --daemon");
+        let own = daemons();
+        cluster.sh(name, &format!("ipvsctl --stop-daemon {role}; ipvsctl --start-daemon {role} --mcast-interface ens192 --syncid 7"));
+
+        wait(15 * SECONDS, "vrrpd's sync daemon", || daemons() == own);
+    }
+    wait_for_report(cluster.host("d2"), "the promise", |report| {
+        report["crash"]["connections_survive"] == true
+    });
+}
