@@ -6,7 +6,7 @@ use lvs_protocol::tcpcheck::DrainMode;
 use smallvec::SmallVec;
 
 use super::steadiness::Recovery;
-use crate::checks::outcome::{Outcome, Reason};
+use crate::checks::outcome::Reason;
 use crate::monitor::MonitoredCheck;
 use crate::monitor::check::vip_probes::{Purpose, VipProbe};
 use crate::monitor::service::grace_period::GracePeriod;
@@ -138,12 +138,6 @@ impl MonitoredServer {
 
     pub(in crate::monitor) fn set_grace_period(&mut self, period: GracePeriod) {
         self.grace_period = period;
-    }
-
-    /// Returns true if the latest attempt of each of the server's checks has passed.
-    pub(in crate::monitor) fn is_passing(&self, checks: &[Option<MonitoredCheck>]) -> bool {
-        let mut own = self.checks().flat_map(|number| &checks[number as usize]);
-        own.all(|check| matches!(check.attempts.last(), Some(Outcome::Pass { .. })))
     }
 
     /// Returns true if each of the server's checks has passed at some time. A pass of the probe stands for its standby.

@@ -63,9 +63,6 @@ impl Monitor {
             let may_replace_kept = changes.affects_last_server && self.services[id.vs].has_kept_server();
             if changed || has_other_checks || may_replace_kept {
                 self.update(id, now);
-            } else if has_passed && self.server(id).grace_period().is_absent() {
-                // A parked server returns before it is up.
-                self.services.edit(id.vs);
             }
             self.review_fail_open(id, check, changes.affects_fail_open, now);
             self.report_confirmed_state(id);

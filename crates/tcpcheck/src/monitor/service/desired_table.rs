@@ -52,7 +52,7 @@ impl Monitor {
             if !self.deferred.contains(service.index()) {
                 want.services.extend(service.entries());
             }
-            self.reset_timers.settle(service, &want, &self.checks, &self.options, &self.drains);
+            self.reset_timers.settle(service, &want, &self.options, &self.drains);
         }
         Some((want, std::mem::take(&mut self.gone)))
     }

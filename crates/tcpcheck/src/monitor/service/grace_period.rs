@@ -49,8 +49,6 @@ pub(super) struct Facts {
     pub on_failure: OnFailure,
     /// True if it is parked instead of removed.
     pub may_park: bool,
-    /// True if the latest attempt of each check has passed. `--rise` or `--hold-down` may keep it down even so.
-    pub is_passing: bool,
 }
 
 impl GracePeriod {
@@ -70,7 +68,7 @@ impl GracePeriod {
         };
 
         match (self, server.on_failure) {
-            (Self::Absent { until, .. }, _) if server.may_park && !server.is_passing && now < until => self,
+            (Self::Absent { until, .. }, _) if server.may_park && now < until => self,
             (_, OnFailure::Remove) => expired,
             _ if limit.is_none() => Self::Unused,
             (Self::Over | Self::Absent { .. }, _) if !server.may_park => Self::Over,
@@ -105,10 +103,6 @@ impl GracePeriod {
         matches!(self, Self::Parked { .. })
     }
 
-    pub(crate) fn is_absent(self) -> bool {
-        matches!(self, Self::Absent { .. })
-    }
-
     /// Returns true if the server must not be in the table.
     pub(crate) fn has_run_out(self) -> bool {
         matches!(self, Self::Over | Self::Absent { .. })
@@ -129,12 +123,7 @@ mod tests {
 
     #[test]
     fn each_transition_has_its_row() {
-        let failed = |on_failure| Facts {
-            health: ServerHealth::new(false),
-            on_failure,
-            may_park: false,
-            is_passing: false,
-        };
+        let failed = |on_failure| Facts { health: ServerHealth::new(false), on_failure, may_park: false };
         let idle = |on_failure| Facts { may_park: true, ..failed(on_failure) };
         let with = |health| Facts { health, ..idle(StartTimer) };
         let down = ServerHealth::new(false);
@@ -167,7 +156,6 @@ mod tests {
             (parked, idle(LetFinish), LIMIT, Unused),
             (absent, idle(Remove), None, absent),
             (absent, idle(LetFinish), LIMIT, absent),
-            (absent, Facts { is_passing: true, ..idle(Remove) }, None, returned),
             (due, idle(Remove), None, returned),
             (due, idle(StartTimer), LIMIT, returned),
             // A server whose weight changes while it is down

@@ -15,7 +15,7 @@ use crate::config::service_names::name;
 use crate::config::zero_weight::{Cause, StickyClients, ZeroWeight, has_fallback};
 use crate::drain::drain_list::DrainList;
 use crate::monitor::event::seconds;
-use crate::monitor::{Monitor, MonitoredCheck, MonitoredService};
+use crate::monitor::{Monitor, MonitoredService};
 use crate::sysctls::demand::{Entry, Removal, UnhealthyServers};
 
 impl OnFailure {
@@ -66,7 +66,6 @@ impl ResetTimers {
         &mut self,
         service: &mut MonitoredService,
         want: &Table,
-        checks: &[Option<MonitoredCheck>],
         options: &Options,
         drains: &DrainList,
     ) {
@@ -85,7 +84,6 @@ impl ResetTimers {
                 health: *server.health(),
                 on_failure: OnFailure::of(config, service.config().persistence.is_some(), quiesces, drains),
                 may_park: may_park(service.config(), config, options, drains),
-                is_passing: server.is_passing(checks),
             };
             let period = server.grace_period().next(facts, options.reset_after, self.now);
 
@@ -159,10 +157,7 @@ impl Monitor {
                         unhealthy.suspected.extend(entries);
                     }
                 } else if server.grace_period().is_parked() {
-                    // Its script may be about to restore its weight, and its clients are served again.
-                    if !server.is_passing(&self.checks) {
-                        unhealthy.parked.extend(entries);
-                    }
+                    unhealthy.parked.extend(entries);
                 } else if is_sticky && !server.grace_period().has_run_out() && !*config.inhibit_on_failure {
                     unhealthy.failed.extend(entries);
                 }

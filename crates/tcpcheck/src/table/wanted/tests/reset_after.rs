@@ -138,22 +138,6 @@ fn server_with_its_own_weight_0_stays_listed_and_returns_once_its_clients_are_go
 }
 
 #[test]
-fn parked_server_returns_with_its_first_pass() {
-    let text = three_servers("").replacen("weight 10", "weight 0", 1);
-    let options = Options { parks_idle_servers: true, rise: 3, ..reset_after(0) };
-    let mut director = Director::start(&text, options, Mode::Alone);
-    director.play(refusal(), None);
-    let parked = director.monitor.unhealthy_servers().parked;
-    director.monitor.end_grace_periods(&parked, removal(false), director.now);
-    assert_eq!(weights_after(&mut director, 1), REMOVED);
-
-    director.play(Step::Outcome(0, Outcome::pass(Duration::ZERO)), None);
-
-    assert_eq!(director.weights(), IDLE);
-    assert!(director.monitor.unhealthy_servers().parked.is_empty());
-}
-
-#[test]
 fn kept_server_stays() {
     let mut director = Director::start(&three_servers(""), reset_after(30), Mode::Alone);
     for other in [2, 3] {
