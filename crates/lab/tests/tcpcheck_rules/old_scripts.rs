@@ -103,7 +103,7 @@ fn listed_server_still_loses_its_pool_in_time() {
 }
 
 #[test]
-fn sticky_client_leaves_a_failed_server_with_weight_0_without_any_option() {
+fn sticky_client_leaves_a_listed_server_without_any_option() {
     let site = WebSite::new();
     site.director.ok("ip address add 10.0.0.100/32 dev ens192");
     site.director.write(FILE, &web(&[(1, 1), (2, 0)]).replace("-s wrr", "-s wrr -p 600"));
@@ -112,11 +112,14 @@ fn sticky_client_leaves_a_failed_server_with_weight_0_without_any_option() {
     site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.2 -g -w 1"));
     site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.1 -g -w 0"));
 
+    let sysctl = || site.director.read("/proc/sys/net/ipv4/vs/expire_quiescent_template");
     site.fail_page(1);
-    site.expect(&[(2, 1)]);
+    wait(30 * SECONDS, "the borrowed sysctl", || sysctl() == "2\n");
     drop(site.client.on_net(|| TcpStream::connect("10.0.0.100:80").expect("a connection")));
     assert!(site.director.ok("ipvsadm -Lnc").contains(" 10.0.0.2:80"));
 
     site.repair_page(1);
-    site.expect(&[(1, 0), (2, 1)]);
+    site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.1 -g -w 1"));
+    site.expect(&[(1, 1), (2, 1)]);
+    wait(30 * SECONDS, "the restored sysctl", || sysctl() == "0\n");
 }

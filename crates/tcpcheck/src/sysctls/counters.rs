@@ -11,7 +11,7 @@ use super::demand::{Counters, IdleServer, UnhealthyServers};
 pub(super) fn read(client: &mut Client, table: &Table, unhealthy: &UnhealthyServers) -> Counters {
     let mut counters = Counters::default();
     for (key, service) in &table.services {
-        let is_at_risk = !unhealthy.failed.is_empty() && service.service.persistence.is_some();
+        let is_at_risk = unhealthy.has_sticky_failure && service.service.persistence.is_some();
         if !is_at_risk && service.servers.values().all(|server| server.weight > 0) {
             continue;
         }
@@ -27,6 +27,7 @@ pub(super) fn read(client: &mut Client, table: &Table, unhealthy: &UnhealthyServ
                     has_connections: found.active > 0 || found.inactive > 0,
                     has_open_connections: found.active > 0,
                     has_flows: !is_tcp && found.inactive > 0,
+                    packets: found.stats.packets_in,
                     has_templates: found.persistent > 0,
                 });
             } else if service.servers.get(&found.endpoint).is_some_and(|cached| cached.weight == 0) {

@@ -1,4 +1,4 @@
-//! `--reset-after`: decides which of its two sysctls must be on. In a healthy cluster, neither is. No I/O.
+//! Decides which of the two sysctls must be on for failed and drained servers. In a healthy cluster, neither is. No I/O.
 //!
 //! Both apply to every server of the host. `expire_nodest_conn` turns any removal into a loss of connections, even one
 //! that a script undoes at once. `expire_quiescent_template` moves the sticky clients of every server with weight 0.
@@ -21,7 +21,9 @@ pub(crate) struct UnhealthyServers {
     pub suspected: BTreeSet<Entry>,
     /// Those that stay in the table because their own weight is 0, provided that no client depends on them.
     pub parked: BTreeSet<Entry>,
-    /// The services of this daemon. It is filled only while a server has [failed](Self::failed).
+    /// True if a server has failed or is parked in a persistent service.
+    pub has_sticky_failure: bool,
+    /// The services of this daemon. It is filled only during such a failure.
     pub own_services: BTreeSet<ServiceKey>,
     /// True if a roll on any director may be updating a sticky server. The command sets the sysctl only on its own host.
     pub has_shared_roll: bool,
@@ -46,12 +48,16 @@ pub(super) struct IdleServer {
     pub has_open_connections: bool,
     /// True if it may have UDP flows, which never choose a server again.
     pub has_flows: bool,
+    /// The number of packets that it has received.
+    pub packets: u64,
     pub has_templates: bool,
 }
 
 /// What the removal of a server does to its clients.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Removal {
+    /// True if the server's connections are reset. Otherwise, they hang.
+    pub resets: bool,
     /// True if the kernel drops the server's entries at once.
     pub flushes: bool,
     /// The longest timeout of a connection.
@@ -85,19 +91,20 @@ pub(super) fn decide(
     unhealthy: &UnhealthyServers,
     has_orphans: bool,
     template: TemplateSysctl,
+    removal: Removal,
 ) -> Demand {
     // Without the sysctl, a client that reuses the port of a closed connection returns to a server with weight 0.
     let expire_nodest_conn = has_orphans || counters.idle.iter().any(|server| server.has_connections);
 
-    let (mut must_move, mut stranding) =
-        (BTreeSet::new(), stranding_parked(counters, unhealthy, true, template));
+    let (mut must_move, mut stranding) = (BTreeSet::new(), BTreeSet::new());
     let (mut must_stay, mut has_diverted_suspect) = (counters.has_foreign_templates, false);
     for server in &counters.idle {
-        if !server.has_templates || unhealthy.parked.contains(&server.entry) {
+        let is_parked = unhealthy.parked.contains(&server.entry);
+        if is_parked && removal_frees_clients(server, template, removal) {
+            stranding.insert(server.entry);
+        } else if !server.has_templates {
             continue;
-        }
-
-        if unhealthy.failed.contains(&server.entry) {
+        } else if is_parked || unhealthy.failed.contains(&server.entry) {
             must_move.insert(server.entry);
         } else if unhealthy.suspected.contains(&server.entry) {
             has_diverted_suspect = true;
@@ -122,23 +129,11 @@ pub(super) fn decide(
     Demand { expire_nodest_conn, expire_quiescent_template, spares_sticky_suspects, stranding }
 }
 
-/// Returns the parked servers whose clients only a removal can free. `resets` is true if a removal resets connections;
-/// otherwise, it would only make them hang.
-pub(super) fn stranding_parked(
-    counters: &Counters,
-    unhealthy: &UnhealthyServers,
-    resets: bool,
-    template: TemplateSysctl,
-) -> BTreeSet<Entry> {
-    let mut stranding = BTreeSet::new();
-    for server in &counters.idle {
-        let has_sticky_clients = server.has_templates && template != TemplateSysctl::KeptOn;
-        let has_clients = has_sticky_clients || server.has_flows || (resets && server.has_open_connections);
-        if has_clients && unhealthy.parked.contains(&server.entry) {
-            stranding.insert(server.entry);
-        }
-    }
-    stranding
+/// Returns true if a parked server has clients that its removal would free at once.
+fn removal_frees_clients(server: &IdleServer, template: TemplateSysctl, removal: Removal) -> bool {
+    let has_sticky_clients = server.has_templates && template != TemplateSysctl::KeptOn;
+    (removal.flushes && has_sticky_clients)
+        || (removal.resets && (server.has_open_connections || server.has_flows))
 }
 
 #[cfg(test)]
@@ -150,6 +145,7 @@ mod tests {
     const SUSPECTED: u8 = 2;
     const DRAINED: u8 = 3;
     const PARKED: u8 = 4;
+    const FLUSHES: Removal = Removal { resets: true, flushes: true, lifetime: Duration::ZERO };
 
     fn entry(server: u8) -> Entry {
         (ServiceKey::tcp([10, 0, 0, 100], 80), Endpoint::new([10, 0, 0, server], 80))
@@ -161,6 +157,7 @@ mod tests {
             has_connections: false,
             has_open_connections: false,
             has_flows: false,
+            packets: 0,
             has_templates: false,
         }
     }
@@ -183,26 +180,32 @@ mod tests {
         let counters = Counters { has_foreign_templates: true, ..counters(&[sticky(FAILED)]) };
 
         let expected = Demand { stranding: [entry(FAILED)].into(), ..Demand::default() };
-        assert_eq!(decide(&counters, &unhealthy, false, Switchable), expected);
-        assert!(decide(&counters, &unhealthy, false, KeptOn).stranding.is_empty());
+        assert_eq!(decide(&counters, &unhealthy, false, Switchable, FLUSHES), expected);
+        assert!(decide(&counters, &unhealthy, false, KeptOn, FLUSHES).stranding.is_empty());
     }
 
     #[test]
     fn parked_server_leaves_only_if_that_frees_a_client() {
         let unhealthy = UnhealthyServers { parked: [entry(PARKED)].into(), ..UnhealthyServers::default() };
         let open = IdleServer { has_open_connections: true, ..busy(PARKED) };
+        let flowing = IdleServer { has_flows: true, ..busy(PARKED) };
+        let hangs = Removal { resets: false, flushes: false, ..FLUSHES };
 
-        for (server, resets, template, leaves) in [
-            (busy(PARKED), true, Switchable, false),
-            (open, true, Switchable, true),
-            (open, false, Switchable, false),
-            (IdleServer { has_flows: true, ..busy(PARKED) }, false, KeptOn, true),
-            (sticky(PARKED), false, Switchable, true),
-            (sticky(PARKED), true, KeptOn, false),
-            (sticky(DRAINED), true, Switchable, false),
+        for (idle, template, removal, leaves, borrows) in [
+            (vec![busy(PARKED)], Switchable, FLUSHES, false, false),
+            (vec![open], Switchable, FLUSHES, true, false),
+            (vec![open], Switchable, hangs, false, false),
+            (vec![flowing], Switchable, FLUSHES, true, false),
+            (vec![flowing], Switchable, hangs, false, false),
+            (vec![sticky(PARKED)], Switchable, FLUSHES, true, false),
+            (vec![sticky(PARKED)], KeptOn, FLUSHES, false, false),
+            (vec![sticky(PARKED)], Switchable, hangs, false, true),
+            (vec![sticky(PARKED)], ReadOnly, hangs, true, false),
+            (vec![sticky(PARKED), sticky(DRAINED)], Switchable, hangs, true, false),
         ] {
-            let stranding = stranding_parked(&counters(&[server]), &unhealthy, resets, template);
-            assert_eq!(!stranding.is_empty(), leaves, "{server:?}, {resets}, {template:?}");
+            let demand = decide(&counters(&idle), &unhealthy, false, template, removal);
+            let found = (!demand.stranding.is_empty(), demand.spares_sticky_suspects);
+            assert_eq!(found, (leaves, borrows), "{idle:?}, {template:?}, {removal:?}");
         }
     }
 
@@ -215,7 +218,7 @@ mod tests {
             (sticky(DRAINED), ReadOnly, false),
         ] {
             assert_eq!(
-                decide(&counters(&[idle]), &unhealthy, false, template).expire_quiescent_template,
+                decide(&counters(&[idle]), &unhealthy, false, template, FLUSHES).expire_quiescent_template,
                 expected
             );
         }
@@ -258,7 +261,7 @@ mod tests {
             (vec![IdleServer { has_open_connections: true, ..unused(PARKED) }], false, Switchable, resets()),
             (vec![sticky(PARKED)], false, Switchable, resets()),
         ] {
-            let demand = decide(&counters(&idle), &unhealthy, has_orphans, template);
+            let demand = decide(&counters(&idle), &unhealthy, has_orphans, template, FLUSHES);
             assert_eq!(demand, expected, "{idle:?}, {has_orphans}, {template:?}");
         }
     }

@@ -1,4 +1,4 @@
-//! Keeps a sysctl on for `--reset-after`, and restores it once no daemon needs it.
+//! Keeps a sysctl on for a daemon, and restores it once no daemon needs it.
 //!
 //! The sysctl belongs to the whole network namespace. Each daemon that needs it holds a shared lock on the
 //! [`loan`]. A stop leaves it as it is, like the table, and the next daemon restores it.
@@ -60,8 +60,8 @@ impl Lease {
         // The lock comes first, so that no other process ends the loan.
         let locked = self.record();
         let is_borrowed = sysctl.admin_value() == Some(0);
-        let recorded =
-            loan::begin(sysctl).with_context(|| format!("--reset-after cannot turn {sysctl} on"))?;
+        let recorded = loan::begin(sysctl)
+            .with_context(|| format!("cannot turn {sysctl} on for a server that is out of service"))?;
         self.was_off |= is_borrowed;
 
         locked.and(recorded).with_context(|| format!("cannot record the use of {sysctl} in /run/lvs"))

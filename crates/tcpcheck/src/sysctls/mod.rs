@@ -6,6 +6,7 @@
 mod counters;
 pub(crate) mod demand;
 pub(crate) mod lease;
+mod live_flows;
 mod loan;
 mod orphans;
 pub(crate) mod pause;

@@ -1,6 +1,6 @@
 //! `--reset-after`: reads what [`demand`] needs from the kernel, and sets the two sysctls.
 //!
-//! Without that option, it only watches the clients of the parked servers.
+//! Without that option, it only frees the clients of the parked servers, and never changes `expire_nodest_conn`.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -17,6 +17,7 @@ use lvs_protocol::sysctl_command::set_permanently;
 
 use super::demand::{self, Counters, Demand, Entry, Removal, TemplateSysctl, UnhealthyServers};
 use super::lease::Lease;
+use super::live_flows::LiveFlows;
 use super::orphans::{Deletions, FLUSH_TIME, Orphans};
 use super::servers_file::ServersFile;
 use super::{counters, pause, roll};
@@ -53,6 +54,7 @@ pub(crate) struct ResetSysctls {
     template: Lease,
     orphans: Orphans,
     servers_file: ServersFile,
+    live_flows: LiveFlows,
     /// True if the kernel drops the connections of a removed server at once.
     flushes: bool,
     /// The servers that had weight 0 at the last update.
@@ -73,6 +75,7 @@ impl ResetSysctls {
             template: Lease::new(ExpireQuiescentTemplate),
             orphans: Orphans::default(),
             servers_file: ServersFile::new(servers_file),
+            live_flows: LiveFlows::default(),
             flushes: KernelVersion::running().is_some_and(KernelVersion::flushes_removed_servers),
             idle: BTreeSet::new(),
             arrivals_end: Time::ZERO,
@@ -133,7 +136,7 @@ impl ResetSysctls {
     /// Returns what the removal of a server would do to its clients now.
     pub(crate) fn removal(&self, client: &mut Client) -> Removal {
         let resets = if self.is_enabled { !self.nodest.is_unavailable() } else { ExpireNodestConn.is_on() };
-        Removal { flushes: self.flushes && resets, lifetime: lifetime(client) }
+        Removal { resets, flushes: self.flushes && resets, lifetime: lifetime(client) }
     }
 
     /// Records that the table or the health of a server may have changed.
@@ -168,49 +171,39 @@ impl ResetSysctls {
         unhealthy: &UnhealthyServers,
         now: Time,
     ) -> Followup {
-        if !self.is_enabled {
+        if !self.is_enabled && unhealthy.parked.is_empty() {
+            self.live_flows = LiveFlows::default();
             self.release();
-            if unhealthy.parked.is_empty() {
-                return Followup::default();
-            }
+            return Followup::default();
         }
 
         let began = clock::now();
-        let counters = counters::read(client, table, unhealthy);
-        let mut followup = Followup { has_raised_weight: counters.has_raised_weight, ..Followup::default() };
+        let (counters, removal) = (counters::read(client, table, unhealthy), self.removal(client));
         if self.is_enabled {
-            let demand = self.borrow(&counters, table, unhealthy, lifetime(client), now);
-            (followup.stranding, followup.spares_sticky_suspects) =
-                (demand.stranding, demand.spares_sticky_suspects);
-        } else {
-            followup.stranding = demand::stranding_parked(
-                &counters,
-                unhealthy,
-                ExpireNodestConn.is_on(),
-                self.template_sysctl(),
-            );
-            self.due = Some(now + FAILURE_POLL_INTERVAL);
+            let busy = counters.idle.iter().filter(|server| server.has_connections);
+            self.orphans.observe(table, busy.map(|server| server.entry), removal.lifetime, now);
+            self.servers_file.save(self.orphans.servers());
         }
+
+        let Demand { mut stranding, spares_sticky_suspects, .. } =
+            self.borrow(&counters, unhealthy, removal, now);
+        stranding.append(&mut self.live_flows.observe(&counters.idle, &unhealthy.parked, now));
 
         let ended = clock::now();
         self.earliest_update = ended + (ended.since(began) * BACKOFF_FACTOR).min(FAILURE_POLL_INTERVAL);
-        followup
+        Followup { stranding, spares_sticky_suspects, has_raised_weight: counters.has_raised_weight }
     }
 
     /// Borrows the sysctls that are needed, restores the others, and schedules the next update.
     fn borrow(
         &mut self,
         counters: &Counters,
-        table: &Table,
         unhealthy: &UnhealthyServers,
-        lifetime: Duration,
+        removal: Removal,
         now: Time,
     ) -> Demand {
-        let busy = counters.idle.iter().filter(|server| server.has_connections).map(|server| server.entry);
-        self.orphans.observe(table, busy, lifetime, now);
-        self.servers_file.save(self.orphans.servers());
-
-        let decide = |template| demand::decide(counters, unhealthy, self.orphans.must_end(), template);
+        let decide =
+            |template| demand::decide(counters, unhealthy, self.orphans.must_end(), template, removal);
         let mut demand = decide(self.template_sysctl());
         if demand.expire_quiescent_template {
             self.template.reconcile(true);
@@ -220,7 +213,7 @@ impl ResetSysctls {
         } else {
             self.template.reconcile(false);
         }
-        self.nodest.reconcile(demand.expire_nodest_conn);
+        self.nodest.reconcile(self.is_enabled && demand.expire_nodest_conn);
 
         let before =
             std::mem::replace(&mut self.idle, counters.idle.iter().map(|server| server.entry).collect());
@@ -233,7 +226,7 @@ impl ResetSysctls {
 
     /// Returns when to read the counters again. The kernel reports no change of them.
     fn next_poll(&self, demand: &Demand, unhealthy: &UnhealthyServers, now: Time) -> Option<Time> {
-        let has_sticky_failure = !unhealthy.failed.is_empty();
+        let has_sticky_failure = unhealthy.has_sticky_failure;
         let is_prepared =
             demand.expire_nodest_conn && (demand.expire_quiescent_template || !has_sticky_failure);
 

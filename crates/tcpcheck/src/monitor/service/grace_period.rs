@@ -179,7 +179,7 @@ mod tests {
             (true, u32::MAX, 960_000),
             (false, 0, 960_000),
         ] {
-            let removal = Removal { flushes, lifetime: Duration::from_secs(900) };
+            let removal = Removal { resets: flushes, flushes, lifetime: Duration::from_secs(900) };
             let period = Parked { removals }.after_removal(removal, Duration::from_secs(60), Time::ZERO);
 
             let until = Time::ZERO + Duration::from_millis(milliseconds);

@@ -149,7 +149,7 @@ impl Monitor {
 
         let moves_clients = self.sticky_clients_after_failure() == StickyClients::Move;
         for service in self.services() {
-            let is_sticky = moves_clients && service.config().persistence.is_some();
+            let is_sticky = service.config().persistence.is_some();
             for (_, config, server) in service.servers() {
                 let entries = service.keys().iter().map(|key| (*key, entry_endpoint(config, key)));
                 if server.counts_as_up() {
@@ -158,13 +158,19 @@ impl Monitor {
                     }
                 } else if server.grace_period().is_parked() {
                     unhealthy.parked.extend(entries);
-                } else if is_sticky && !server.grace_period().has_run_out() && !*config.inhibit_on_failure {
+                    unhealthy.has_sticky_failure |= is_sticky;
+                } else if is_sticky
+                    && moves_clients
+                    && !server.grace_period().has_run_out()
+                    && !*config.inhibit_on_failure
+                {
                     unhealthy.failed.extend(entries);
+                    unhealthy.has_sticky_failure = true;
                 }
             }
         }
 
-        if !unhealthy.failed.is_empty() {
+        if unhealthy.has_sticky_failure {
             unhealthy.own_services = self.all_keys().collect();
         }
         unhealthy

@@ -15,7 +15,7 @@ fn reset_after(seconds: u64) -> Options {
 }
 
 fn removal(flushes: bool) -> Removal {
-    Removal { flushes, lifetime: Duration::from_secs(100) }
+    Removal { resets: flushes, flushes, lifetime: Duration::from_secs(100) }
 }
 
 /// Returns a director whose first server has just failed.
