@@ -103,6 +103,23 @@ fn value_that_the_admin_sets_during_a_fault_or_a_roll_stays() {
 }
 
 #[test]
+fn killed_roll_does_not_keep_the_sysctls_of_a_later_fault() {
+    let site = Site::new(STICKY);
+    let (host, _daemon) = (&site.director, restart_with_reset_after(&site));
+    let roll = host.spawn(ROLL);
+    roll.wait_for_line("updating", 20 * SECONDS);
+    roll.kill();
+    finish_update(host, 0);
+    host.ok("tcpcheck resume 10.0.0.1");
+    host.ok("sysctl -w net.ipv4.vs.expire_nodest_conn=0 net.ipv4.vs.expire_quiescent_template=0");
+
+    let _open = fail_server_with_clients(&site);
+    site.servers[0].0.ok("rm /run/broken");
+
+    wait(30 * SECONDS, "the admin's values", || sysctls(host) == "0\n0\n");
+}
+
+#[test]
 fn roll_keeps_the_values_that_it_has_found() {
     let site = Site::new(STICKY);
     let (host, _daemon) = (&site.director, restart_with_reset_after(&site));

@@ -57,6 +57,8 @@ impl Lease {
             return Ok(());
         }
 
+        roll::forget_if_off(sysctl);
+
         // The lock comes first, so that no other process ends the loan.
         let locked = self.record();
         let is_borrowed = sysctl.admin_value() == Some(0);

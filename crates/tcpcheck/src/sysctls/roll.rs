@@ -32,6 +32,14 @@ pub(super) fn needs(sysctl: IpvsSysctl) -> bool {
     is_running() || sysctl.belongs_to_roll()
 }
 
+/// Ends the claim of a killed roll on a sysctl that the administrator has turned off since.
+pub(super) fn forget_if_off(sysctl: IpvsSysctl) {
+    if sysctl.is_off() && sysctl.belongs_to_roll() {
+        // The lock fails beside a running roll, whose claim stays.
+        _ = Sysctls::lock().and_then(|mut sysctls| sysctls.disable(sysctl));
+    }
+}
+
 /// Returns true if an evacuation has begun, and its sysctls have not been restored.
 pub(crate) fn has_evacuation() -> bool {
     run_file(1, EVACUATION_FILE_ENDING).is_ok_and(|path| path.exists())
