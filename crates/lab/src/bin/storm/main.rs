@@ -34,6 +34,8 @@ enum Command {
     Cluster(Seeds),
     /// Play schedules with directors that have a rules file and options
     Rules(Seeds),
+    /// Play an admin's jobs, and judge what the clients see
+    Jobs(Seeds),
     /// Compare floating IPs with keepalived
     Diff(Seeds),
     /// Compare load balancers with keepalived
@@ -57,7 +59,7 @@ struct Seeds {
     /// Seeds, each a number or FIRST-LAST
     #[arg(required = true, value_parser = parse_range)]
     seeds: Vec<RangeInclusive<u64>>,
-    /// Incidents per schedule [default: 3 in a comparison, otherwise 14]
+    /// Incidents per schedule [default: 3 in a comparison, up to 5 for jobs, otherwise 14]
     #[arg(long)]
     length: Option<usize>,
 }
@@ -76,6 +78,9 @@ struct Options {
     /// Write the log of each failed run to this directory
     #[arg(long, global = true, value_name = "DIRECTORY", default_value = "target/storm")]
     logs: PathBuf,
+    /// Also write the logs of the runs that pass
+    #[arg(long, global = true)]
+    all_logs: bool,
 }
 
 impl Options {
@@ -109,6 +114,7 @@ fn main() -> Result<ExitCode> {
         Command::Vrrp(seeds) => seeds::play(&seeds::schedules(Mode::Vrrp, &seeds), &options),
         Command::Cluster(seeds) => seeds::play(&seeds::schedules(Mode::Cluster, &seeds), &options),
         Command::Rules(seeds) => seeds::play(&seeds::schedules(Mode::Rules, &seeds), &options),
+        Command::Jobs(seeds) => seeds::play(&seeds::schedules(Mode::Jobs, &seeds), &options),
         Command::Diff(seeds) => seeds::play(&seeds::schedules(Mode::Diff, &seeds), &options),
         Command::DiffCluster(seeds) => seeds::play(&seeds::schedules(Mode::DiffCluster, &seeds), &options),
         Command::Replay { schedules } => {

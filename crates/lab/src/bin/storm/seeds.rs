@@ -1,12 +1,13 @@
 //! Plays many schedules in parallel, and shrinks those that fail.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
 use lab::pause;
 use lab::storm::check::{Invariant, Violation};
-use lab::storm::plan::{Layout, Mode, Schedule, generate, shrink};
+use lab::storm::plan::{JOB_INCIDENTS, Layout, Mode, Schedule, generate, shrink};
 use lab::storm::play::{Coverage, Report, run};
 
 use crate::{Options, Seeds};
@@ -20,7 +21,11 @@ const STAGGER: Duration = Duration::from_millis(300);
 
 /// Returns the name and schedule of each seed.
 pub(crate) fn schedules(mode: Mode, Seeds { seeds, length }: &Seeds) -> Vec<(String, Schedule)> {
-    let length = length.unwrap_or(if matches!(mode, Mode::Diff | Mode::DiffCluster) { 3 } else { 14 });
+    let length = length.unwrap_or(match mode {
+        Mode::Diff | Mode::DiffCluster => 3,
+        Mode::Jobs => JOB_INCIDENTS,
+        Mode::Vrrp | Mode::Cluster | Mode::Rules => 14,
+    });
     seeds
         .iter()
         .cloned()
@@ -36,11 +41,14 @@ pub(crate) fn play(schedules: &[(String, Schedule)], options: &Options) -> bool 
     let results = parallel_map(schedules, jobs, |(name, schedule)| {
         let report = run(schedule, options.timeout());
         println!("{}", describe(name, schedule, &report, options));
-        (report.violations.into_iter().next(), report.coverage)
+        (report.violations, report.coverage)
     });
     let (results, coverages): (Vec<_>, Vec<_>) = results.into_iter().unzip();
-    let failures: Vec<_> =
-        schedules.iter().zip(results).filter_map(|(run, result)| Some((run, result?))).collect();
+    let failures: Vec<_> = schedules
+        .iter()
+        .zip(&results)
+        .filter_map(|(run, violations)| Some((run, violations.first()?)))
+        .collect();
     for ((name, schedule), violation) in failures.iter().filter(|_| !options.no_shrink) {
         if is_lab_fault(violation) {
             continue;
@@ -50,13 +58,27 @@ pub(crate) fn play(schedules: &[(String, Schedule)], options: &Options) -> bool 
             run(candidate, options.timeout()).violations.iter().any(|other| other.is_like(violation))
         };
         let minimal = shrink(schedule.clone(), |candidates| parallel_map(candidates, jobs, fails));
-        println!("{name} violates '{}' with: {}", violation.invariant, replay_command(&minimal));
+        println!("{name} violates '{}' with: {}", violation.kind(), replay_command(&minimal));
     }
     let errors = failures.iter().filter(|(_, violation)| is_lab_fault(violation)).count();
     let (passed, failed) = (schedules.len() - failures.len(), failures.len() - errors);
+    report_kinds(schedules, &results);
     let has_compared_enough = report_coverage(&coverages);
     println!("{passed} passed, {failed} failed, {errors} without a result");
     failures.is_empty() && has_compared_enough
+}
+
+/// Prints how many schedules, and which, have a violation of each kind.
+fn report_kinds(schedules: &[(String, Schedule)], results: &[Vec<Violation>]) {
+    let mut kinds: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for ((name, _), violations) in schedules.iter().zip(results) {
+        for kind in violations.iter().map(Violation::kind).collect::<BTreeSet<_>>() {
+            kinds.entry(kind).or_default().extend(name.split(' ').next_back());
+        }
+    }
+    for (kind, numbers) in kinds {
+        println!("{:4} {kind} ({})", numbers.len(), numbers.join(" "));
+    }
 }
 
 /// Prints how many steps were compared with keepalived, and returns false if they are too few.
@@ -94,6 +116,9 @@ fn describe(name: &str, schedule: &Schedule, report: &Report, options: &Options)
     if report.violations.is_empty() && unconfirmed > 0 {
         let log = options.save_log(name, &report.log);
         return format!("unsure {summary}, {unconfirmed} differences in only one play; {log}");
+    }
+    if report.violations.is_empty() && options.all_logs {
+        summary += &format!("; {}", options.save_log(name, &report.log));
     }
     if report.violations.is_empty() {
         return format!("{} {summary}", if compared < planned { "partly" } else { "ok    " });

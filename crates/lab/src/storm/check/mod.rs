@@ -6,6 +6,7 @@ mod election;
 mod expected;
 mod growth;
 mod host_state;
+pub(crate) mod jobs;
 mod lifecycle;
 mod probe;
 mod shared_drains;

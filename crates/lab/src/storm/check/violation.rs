@@ -55,6 +55,18 @@ keywords! {
         Parity = "parity",
         /// `lvs-doctor` reports no problem on a converged cluster, and a critical one while clients fail.
         Doctor = "doctor",
+        /// The admin's last command for each server holds, with any tool.
+        Intent = "intent",
+        /// A sticky client moves only for a reason that the manual gives.
+        Sticky = "sticky",
+        /// No proxy, pool or UDP flow keeps failing.
+        Stranded = "stranded",
+        /// A job that the manual describes succeeds on a healthy site.
+        Supported = "supported",
+        /// The sysctls end as the admin left them.
+        Sysctls = "sysctls",
+        /// A director that has just booted has the same table as one that saw all changes.
+        History = "history",
         /// The test environment itself worked. A violation of this invariant does not indicate a bug in the daemons.
         Lab = "lab",
     }
@@ -70,10 +82,20 @@ pub struct Violation {
 }
 
 impl Violation {
-    /// Returns true if both have the same invariant and, for differences from keepalived, the same subject.
+    /// Returns the invariant, with the subject for those whose details begin with one.
+    pub fn kind(&self) -> String {
+        use Invariant::{History, Intent, Parity, Sticky, Stranded, Supported, Sysctls};
+        match self.invariant {
+            Parity | Intent | Sticky | Stranded | Supported | Sysctls | History => {
+                format!("{}: {}", self.invariant, self.detail.split(": ").next().unwrap_or_default())
+            }
+            _ => self.invariant.to_string(),
+        }
+    }
+
+    /// Returns true if both are of the same kind.
     pub fn is_like(&self, other: &Self) -> bool {
-        let [subject, other_subject] = [self, other].map(|violation| violation.detail.split(": ").next());
-        self.invariant == other.invariant && (self.invariant != Invariant::Parity || subject == other_subject)
+        self.kind() == other.kind()
     }
 }
 

@@ -5,7 +5,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::{Director, Instance, Node, ParseError, Program, Server, Setting, SiteOp, keywords};
+use super::{Director, Instance, Job, Node, ParseError, Program, Server, Setting, SiteOp, keywords};
 
 keywords! {
     /// An operation on a daemon.
@@ -100,6 +100,8 @@ pub enum Action {
     Cut(Option<Director>, Option<Director>),
     /// Ends the frame loss that a `Cut` with the same arguments started.
     Join(Option<Director>, Option<Director>),
+    /// Starts one of an admin's jobs. It applies only with the setting `jobs`.
+    Job(Job),
     /// Runs a shell command whose effect the invariants do not expect. It is never generated.
     Shell(Node, String),
 }
@@ -126,6 +128,7 @@ impl fmt::Display for Action {
             Self::Service(server, state) => write!(f, "service {server} {state}"),
             Self::Cut(from, to) => write!(f, "cut {} {}", show(*from, "all"), show(*to, "all")),
             Self::Join(from, to) => write!(f, "join {} {}", show(*from, "all"), show(*to, "all")),
+            Self::Job(job) => write!(f, "job {job}"),
             Self::Shell(node, command) => write!(f, "shell {node} {command}"),
         }
     }
@@ -158,6 +161,7 @@ impl FromStr for Action {
             ["service", server, state] => Self::Service(server.parse()?, state.parse()?),
             ["cut", from, to] => Self::Cut(optional(from, "all")?, optional(to, "all")?),
             ["join", from, to] => Self::Join(optional(from, "all")?, optional(to, "all")?),
+            ["job", ref job @ ..] => Self::Job(job.join(" ").parse()?),
             ["shell", node, ref command @ ..] => Self::Shell(node.parse()?, command.join(" ")),
             [op, director, program] => Self::Daemon(op.parse()?, director.parse()?, program.parse()?),
             [op, director] => match op.parse() {
@@ -169,10 +173,10 @@ impl FromStr for Action {
     }
 }
 
-fn show(value: Option<impl ToString>, none: &str) -> String {
+pub(super) fn show(value: Option<impl ToString>, none: &str) -> String {
     value.map_or_else(|| none.to_owned(), |value| value.to_string())
 }
 
-fn optional<T: FromStr>(word: &str, none: &str) -> Result<Option<T>, T::Err> {
+pub(super) fn optional<T: FromStr>(word: &str, none: &str) -> Result<Option<T>, T::Err> {
     (word != none).then(|| word.parse()).transpose()
 }

@@ -1,5 +1,6 @@
 //! Renders the configuration file of a director.
 
+pub(crate) mod jobs;
 pub(crate) mod rules;
 pub(crate) mod site;
 

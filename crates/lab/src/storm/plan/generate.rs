@@ -3,6 +3,7 @@
 //! A schedule is a series of incidents. Most incidents have a start and an end, such as a kill and the next start, and
 //! other incidents may begin in between.
 
+mod jobs;
 mod site;
 
 use std::time::Duration;
@@ -24,12 +25,17 @@ keywords! {
         Cluster = "cluster",
         /// The same without a keepalived.conf.
         Rules = "rules",
+        /// An admin's jobs, judged by what the clients and the admin see.
+        Jobs = "jobs",
         /// A floating IP with scripts, compared with keepalived.
         Diff = "diff",
         /// A load balancer, compared with keepalived.
         DiffCluster = "diff-cluster",
     }
 }
+
+/// The usual number of incidents in a schedule of [`Mode::Jobs`].
+pub const JOB_INCIDENTS: usize = 5;
 
 /// Milliseconds between the starts of two incidents.
 const GAPS: &[u64] = &[0, 50, 200, 500, 1000, 2000, 4000];
@@ -153,6 +159,7 @@ pub fn generate(mode: Mode, seed: u64, incidents: usize) -> Schedule {
         Mode::Vrrp => "vrrp",
         Mode::Rules => "rules",
         Mode::Cluster => rng.pick(&["dr", "dr", "dr", "nat", "nat", "local", "announce"]),
+        Mode::Jobs => return jobs::generate(seed, incidents),
         Mode::Diff => return site::generate(&["vrrp"], seed, incidents),
         Mode::DiffCluster => return site::generate(&["dr", "nat", "local"], seed, incidents),
     };

@@ -8,6 +8,7 @@ use std::str::FromStr;
 use lvs_core::addr::{Endpoint, Family, Prefix};
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey, Tunnel};
 
+use super::job_site::JOB_KNOBS;
 use super::site::SITE_KNOBS;
 use super::topology::{MAIN_PORT, MOVING_VIP, SECOND_PORT, UDP_PORT};
 use super::{Director, Instance, Node, ParseError, Program, Server, keywords};
@@ -143,7 +144,7 @@ pub(super) const KNOBS: &[Knob] = &[
 ];
 
 pub(super) fn all_knobs() -> impl Iterator<Item = &'static Knob> {
-    KNOBS.iter().chain(SITE_KNOBS)
+    KNOBS.iter().chain(SITE_KNOBS).chain(JOB_KNOBS)
 }
 
 /// One setting with a valid value, written as `name=value`.
@@ -235,6 +236,11 @@ impl Settings {
     /// Returns true if the schedule is played on both keepalived and lvs-tools.
     pub fn is_compared(&self) -> bool {
         self.is_on("compare")
+    }
+
+    /// Returns true if the schedule consists of an admin's jobs.
+    pub fn has_jobs(&self) -> bool {
+        self.is_on("jobs")
     }
 
     pub(crate) fn directors(&self) -> &'static [Director] {

@@ -46,7 +46,8 @@ fn remove_chunks(
 fn parts(schedule: &Schedule) -> Vec<Part> {
     let settings = schedule.settings.changes_from(&Settings::default()).into_iter();
     // These decide which invariants apply.
-    let settings = settings.filter(|setting| !matches!(setting.name(), "layout" | "planned" | "compare"));
+    let settings =
+        settings.filter(|setting| !matches!(setting.name(), "layout" | "planned" | "compare" | "jobs"));
     (0..schedule.steps.len()).map(Part::Step).chain(settings.map(Part::Setting)).collect()
 }
 

@@ -29,6 +29,8 @@ pub(crate) const MAIN_PORT: u16 = 80;
 pub(crate) const MAIN_MARK: u32 = 7;
 /// The TCP port of the optional second service.
 pub(crate) const SECOND_PORT: u16 = 81;
+/// The TCP port of a service that another program manages.
+pub(crate) const OTHER_PORT: u16 = 82;
 /// The port of the optional UDP service.
 pub(crate) const UDP_PORT: u16 = 53;
 

@@ -30,8 +30,8 @@ impl Cluster {
                 }
                 self.director(director).operate(op, program);
             }
-            // The player of compared sites does these itself.
-            Action::Site(..) => {}
+            // These have players of their own.
+            Action::Site(..) | Action::Job(_) => {}
             Action::Host(op, director) => self.operate_host(op, director),
             Action::Corrupt(director, corruption) => self.rewrite_config(director, Some(corruption)),
             Action::Release(director, target) => self.set_released(director, target, true),
@@ -77,6 +77,7 @@ impl Cluster {
         let runs = |director, program| exists(director) && settings.programs().contains(&program);
         match action {
             Action::Set(_) => true,
+            Action::Job(_) => false,
             Action::Daemon(_, director, program) => runs(director, *program),
             Action::Host(HostOp::Clear, director) => runs(director, Program::Tcpcheck),
             Action::Host(HostOp::Flush, director)

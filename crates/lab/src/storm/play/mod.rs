@@ -9,6 +9,7 @@ mod control;
 mod director;
 mod doctor;
 mod execute;
+mod jobs;
 mod journal;
 mod network;
 mod observe;

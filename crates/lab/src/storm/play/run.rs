@@ -8,6 +8,7 @@ use lvs_core::sys::rtnl::Rtnl;
 
 use super::Cluster;
 use super::director::DirectorHost;
+use super::jobs;
 use super::journal::Journal;
 use super::network::set_link;
 use super::process::Loaded;
@@ -46,6 +47,9 @@ pub fn run(schedule: &Schedule, timeout: Duration) -> Report {
         if schedule.settings.is_compared() {
             coverage = site::compare(schedule, &journal);
             return 0;
+        }
+        if schedule.settings.has_jobs() {
+            return jobs::play(schedule, &journal);
         }
         let mut cluster = Cluster::with_journal(&schedule.settings, journal.clone());
         if !cluster.converge(Duration::ZERO, timeout) {

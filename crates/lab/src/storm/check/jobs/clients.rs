@@ -1,0 +1,190 @@
+//! The promises `lossless`, `stranded` and `sticky`.
+
+use super::ledger::Span;
+use super::{Ledger, Seconds, State};
+use crate::storm::check::{Invariant, Violation};
+use crate::storm::plan::{Server, Service, Sysctl};
+
+/// The settling time, the time of `--reset-after`, and a client's retransmissions all fit into this.
+const PATIENCE: Seconds = 70.0;
+/// A fault that is shorter than this ends before the second retry of a check.
+const BRIEF_FAULT: Seconds = 2.0;
+/// A fault that is shorter than this ends before `--reset-after 30s` removes the server, even with slow checks.
+const SHORT_FAULT: Seconds = 25.0;
+/// The time from the start of a visit to its last attempt to connect.
+const VISIT_TIME: Seconds = 4.0;
+/// vrrpd(8), "Sticky clients": the backup is correct about five seconds after a move.
+const RELEARNING_TIME: Seconds = 8.0;
+
+/// How a client connects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClientKind {
+    /// Each request has a new address and port.
+    New,
+    /// Each request has the same address and port. With UDP, that is one flow.
+    Proxy,
+    /// One connection carries many requests, which have no timeout.
+    Pool,
+}
+
+/// A client's requests have been failing.
+pub(crate) struct Failure {
+    pub(crate) kind: ClientKind,
+    pub(crate) service: Service,
+    /// The server of a pool's connection.
+    pub(crate) server: Option<Server>,
+    /// When the first of the requests began.
+    pub(crate) since: Seconds,
+}
+
+impl Failure {
+    /// Checks that a fault explains the first failed request.
+    pub(crate) fn check_cause(&self, ledger: &Ledger) -> Option<Violation> {
+        let period = (self.since - ledger.site.settling_time(), ledger.now);
+        let mut outages = ledger.between(&[State::Outage], self.server, period);
+        let causes = [State::Cut, State::Unknown, State::Lapsed, State::NoServer];
+        // doc/operating.md: a roll loses requests with sticky sessions behind a proxy. tcpcheck(8), --grace: UDP flows
+        // move only when the server is down.
+        let suffers_from_rolls =
+            self.service == Service::Udp || (self.kind, self.service) == (ClientKind::Proxy, Service::Sticky);
+
+        let is_explained = outages.any(|outage| outage.start > self.since - PATIENCE)
+            || ledger.held_since(&causes, self.server, period.0)
+            || (suffers_from_rolls && ledger.held_since(&[State::Roll], None, period.0));
+        Invariant::Lossless.require(is_explained, || format!("{} failed without a fault", self.client()))
+    }
+
+    /// Checks that the client has not been failing for too long. Unless the retransmissions of a pool are capped,
+    /// TCP's backoff can double its wait.
+    pub(crate) fn check_duration(&self, ledger: &Ledger, has_capped_backoff: bool) -> Option<Violation> {
+        // Each of these states starts the wait again when it ends.
+        let mut delays = vec![State::NoServer, State::Unknown];
+        match (self.kind, ledger.site.reset_after()) {
+            (ClientKind::New, _) => {}
+            // tcpcheck(8), "Resetting the connections of a failed server": by default, they hang until it returns.
+            (_, None) => delays.extend([State::Down, State::Deleted]),
+            // The same section: the timer does not run during a roll or for a drained server, and a restart resets it.
+            (ClientKind::Pool, _) => delays.extend([State::Restart, State::Roll, State::Drained]),
+            (ClientKind::Proxy, _) => delays.extend([State::Restart, State::Roll]),
+        }
+
+        let period = (self.since, ledger.now);
+        let ends = ledger.between(&delays, self.server, period).map(|span| span.end);
+        let faults = ledger.between(&[State::Outage, State::Cut], self.server, period).map(|span| span.start);
+        let start = ends.chain(faults).fold(self.since, Seconds::max);
+        let backoff = if has_capped_backoff || self.kind != ClientKind::Pool { 0.0 } else { 120.0 };
+
+        Invariant::Stranded.require(ledger.now - start <= PATIENCE + backoff, || {
+            let deleted = ledger.held_since(&[State::Deleted], self.server, self.since);
+            let cause = if deleted { "after a deletion" } else { "without a deletion" };
+            format!("{cause}: {} has been failing since {:.0} s", self.client(), self.since)
+        })
+    }
+
+    pub(crate) fn client(&self) -> String {
+        let kind = match self.kind {
+            ClientKind::New => "new client",
+            ClientKind::Proxy => "proxy",
+            ClientKind::Pool => "pool",
+        };
+        format!("a {kind} of the {} service", self.service)
+    }
+}
+
+/// A sticky client has reached another server than before.
+pub(crate) struct Move<'a> {
+    pub(crate) service: Service,
+    pub(crate) from: Server,
+    /// When that server last answered.
+    pub(crate) last_seen: Seconds,
+    /// The start of each visit since then.
+    pub(crate) visits: &'a [Seconds],
+    /// When the client last moved before.
+    pub(crate) previous_move: Option<Seconds>,
+}
+
+impl Move<'_> {
+    pub(crate) fn check(&self, ledger: &Ledger) -> Option<Violation> {
+        if self.is_excused(ledger) {
+            return None;
+        }
+
+        let had = |states| ledger.held_since(states, Some(self.from), self.last_seen - VISIT_TIME);
+        let circumstance = if self.service == Service::Other {
+            "in another program's service"
+        } else if had(&[State::Drained, State::Zero]) {
+            "after a plain drain or weight 0"
+        } else if had(&[State::Down]) {
+            "after a short fault"
+        } else {
+            "from a healthy server"
+        };
+        let detail = format!(
+            "{circumstance}: a client left {}, which it last reached at {:.0} s",
+            self.from, self.last_seen
+        );
+        Some(Invariant::Sticky.violated(detail))
+    }
+
+    fn is_excused(&self, ledger: &Ledger) -> bool {
+        if self.may_be_unknown_to_new_master(ledger) {
+            return true;
+        }
+        if self.service == Service::Other {
+            return self.came_at_weight_0(ledger, &[State::OtherZero]);
+        }
+
+        // doc/balancing.md: a client keeps its server until that is removed. doc/operating.md: rolls and evacuations move it.
+        let (server, since) = (Some(self.from), self.last_seen - ledger.site.settling_time());
+        let removals = [State::Deleted, State::Moved, State::Lapsed, State::Unknown];
+        let mut faults = ledger.between(&[State::Down], server, (since, ledger.now));
+        ledger.held_since(&removals, server, since)
+            || faults.any(|fault| self.is_excused_by(ledger, fault))
+            || self.came_at_weight_0(ledger, &[State::Zero, State::Drained, State::Down])
+    }
+
+    /// doc/balancing.md: with `expire_quiescent_template`, clients leave a server that has weight 0. tcpcheck(8): a roll
+    /// and an evacuation set it for all services, and after a kill only the next roll restores it.
+    fn came_at_weight_0(&self, ledger: &Ledger, reasons: &[State]) -> bool {
+        let setters =
+            [State::Set(Sysctl::QuiescentTemplate), State::Roll, State::Evacuation, State::KilledRoll];
+        // A suspect keeps weight 0 until its next check.
+        let delay = f64::from(ledger.site.interval()) + 1.0;
+        self.visits.iter().any(|visit| {
+            let period = (visit - delay, visit + VISIT_TIME);
+            let is_declined = ledger.declined.is_some_and(|(server, _)| server == self.from);
+            (is_declined || ledger.between(reasons, Some(self.from), period).next().is_some())
+                && ledger.between(&setters, None, period).next().is_some()
+        })
+    }
+
+    /// tcpcheck(8), "Resetting the connections of a failed server".
+    fn is_excused_by(&self, ledger: &Ledger, fault: &Span) -> bool {
+        // A check may not notice the pause between two faults.
+        let pause = f64::from(ledger.site.interval()) + 1.0;
+        let around = (fault.start - pause, fault.end + pause);
+        let is_repeated = ledger.between(&[State::Down], Some(self.from), around).count() > 1;
+        let length = fault.end - fault.start;
+        if length < BRIEF_FAULT && !is_repeated {
+            return false;
+        }
+
+        // The server is removed at once if another one with weight 0 may have sticky clients, also in another service.
+        let recent = (fault.start - ledger.site.settling_time(), around.1);
+        let mut others = ledger.between(&[State::Zero, State::Drained, State::Down], None, recent);
+        let is_removed = ledger.site.reset_after().is_none_or(|seconds| seconds == 0)
+            || length > SHORT_FAULT
+            || is_repeated
+            || ledger.site.is_on("other-service")
+            || others.any(|other| other.server != Some(self.from));
+        is_removed || self.visits.iter().any(|visit| (fault.start - VISIT_TIME..around.1).contains(visit))
+    }
+
+    /// vrrpd(8), "Sticky clients": the backup learns of a move only with connection sync from exactly one master.
+    fn may_be_unknown_to_new_master(&self, ledger: &Ledger) -> bool {
+        let Some(moved) = self.previous_move else { return false };
+        let is_corrected = ledger.site.is_on("sync") && !ledger.site.has_two_masters();
+        let until = if is_corrected { moved + RELEARNING_TIME } else { ledger.now };
+        ledger.between(&[State::Failover], None, (moved - VISIT_TIME, until)).next().is_some()
+    }
+}

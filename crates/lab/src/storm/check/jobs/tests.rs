@@ -1,0 +1,146 @@
+//! Each excuse applies in the case that the manual describes, and not in a near miss.
+
+use super::*;
+use crate::storm::plan::Director::{D1, D2};
+use crate::storm::plan::Server::{S1, S2};
+use crate::storm::plan::{JobSite, Server, Service, Sysctl};
+
+const SITE: &str = "jobs=1 layout=rules interval=1 sticky=1 sync=1 reset-after=30";
+const FOREVER: Seconds = Seconds::INFINITY;
+const NOW: Seconds = 200.0;
+
+/// A state, its server, its start and its length.
+type Entry = (State, Option<Server>, Seconds, Seconds);
+
+fn ledger_of(settings: &str, entries: &[Entry]) -> Ledger {
+    let mut ledger = Ledger::new(JobSite(format!("{SITE} {settings}").parse().unwrap()));
+    for &(state, server, start, length) in entries {
+        ledger.now = start;
+        ledger.begin_for(state, server, length);
+    }
+    ledger.now = NOW;
+    ledger
+}
+
+fn ledger(entries: &[Entry]) -> Ledger {
+    ledger_of("", entries)
+}
+
+/// Returns true if a client of s1 that came back at this time may have moved.
+fn may_move(ledger: &Ledger, visit: Seconds) -> bool {
+    let moved =
+        Move { service: Service::Sticky, from: S1, last_seen: 10.0, visits: &[visit], previous_move: None };
+    moved.check(ledger).is_none()
+}
+
+fn pool_failure(since: Seconds) -> Failure {
+    Failure { kind: ClientKind::Pool, service: Service::Plain, server: Some(S1), since }
+}
+
+/// Returns the site's first table, with another entry for s1 in one service.
+fn table_with(ledger: &Ledger, weight: Option<u32>) -> KernelTable {
+    let mut sticky = ledger.site.initial_weights();
+    sticky.remove(&S1);
+    sticky.extend(weight.map(|weight| (S1, weight)));
+    KernelTable::from([(Service::Plain, ledger.table().clone()), (Service::Sticky, sticky)])
+}
+
+#[test]
+fn short_fault_moves_only_the_clients_that_come_during_it() {
+    let fault = (State::Down, Some(S1), 100.0, 10.0);
+    assert!(may_move(&ledger(&[fault]), 105.0));
+    assert!(!may_move(&ledger(&[fault]), 150.0));
+    assert!(may_move(&ledger_of("reset-after=none", &[fault]), 150.0));
+    assert!(may_move(&ledger(&[fault, (State::Drained, Some(S2), 50.0, FOREVER)]), 150.0));
+}
+
+#[test]
+fn brief_fault_moves_nobody_even_beside_a_dead_server() {
+    let faults = [(State::Down, Some(S2), 80.0, FOREVER), (State::Down, Some(S1), 100.0, 1.4)];
+    assert!(!may_move(&ledger(&faults), 101.0));
+    let sysctl = (State::Set(Sysctl::QuiescentTemplate), None, 90.0, FOREVER);
+    assert!(may_move(&ledger(&[faults[0], sysctl, faults[1]]), 101.0));
+}
+
+#[test]
+fn plain_drain_moves_clients_only_while_a_roll_runs() {
+    let ledger = ledger(&[(State::Roll, None, 50.0, 30.0), (State::Drained, Some(S1), 60.0, FOREVER)]);
+    assert!(may_move(&ledger, 70.0));
+    assert!(!may_move(&ledger, 100.0));
+}
+
+#[test]
+fn failover_excuses_only_a_client_that_has_just_moved() {
+    let ledger = ledger(&[(State::Failover, None, 100.0, 10.0)]);
+    for (moved_at, is_excused) in [(97.0, true), (50.0, false)] {
+        let previous_move = Some(moved_at);
+        let moved =
+            Move { service: Service::Sticky, from: S1, last_seen: moved_at, visits: &[NOW], previous_move };
+        assert_eq!(moved.check(&ledger).is_none(), is_excused);
+    }
+}
+
+#[test]
+fn only_a_fault_of_its_own_server_excuses_a_pool() {
+    let outage = |server| ledger(&[(State::Outage, Some(server), 190.0, FOREVER)]);
+    assert_eq!(pool_failure(195.0).check_cause(&outage(S1)), None);
+    assert!(pool_failure(195.0).check_cause(&outage(S2)).is_some());
+    assert!(pool_failure(195.0).check_cause(&ledger(&[(State::Roll, None, 190.0, FOREVER)])).is_some());
+}
+
+#[test]
+fn pool_must_leave_a_dead_server_only_with_reset_after() {
+    let fault = [(State::Outage, Some(S1), 100.0, FOREVER), (State::Down, Some(S1), 100.0, FOREVER)];
+    let is_stranded = |ledger: &Ledger| pool_failure(101.0).check_duration(ledger, true).is_some();
+    assert!(is_stranded(&ledger(&fault)));
+    assert!(!is_stranded(&ledger_of("reset-after=none", &fault)));
+    assert!(!is_stranded(&ledger(&[fault[0], fault[1], (State::Restart, None, 150.0, 2.0)])));
+}
+
+#[test]
+fn deletion_must_hold_in_every_service_once_it_has_settled() {
+    let mut ledger = ledger(&[(State::Job, Some(S1), 195.0, 1.0)]);
+    ledger.set_weight(S1, None);
+    let table = table_with(&ledger, Some(1));
+    assert_eq!(check_intent(&ledger, D1, &table), []);
+
+    ledger.now += 20.0;
+    assert_eq!(check_intent(&ledger, D1, &table)[0].kind(), "intent: a deleted server is back");
+    assert_eq!(check_intent(&ledger, D1, &table_with(&ledger, None)), []);
+}
+
+#[test]
+fn edit_beside_a_keepalived_conf_ends_only_if_its_server_fails() {
+    for (failed, is_judged) in [(S1, false), (S2, true)] {
+        let mut ledger = ledger_of("layout=dr", &[(State::Down, Some(failed), 190.0, FOREVER)]);
+        ledger.set_weight(S1, Some(0));
+        ledger.derive(D1);
+        assert_eq!(!check_intent(&ledger, D1, &table_with(&ledger, Some(1))).is_empty(), is_judged);
+    }
+}
+
+#[test]
+fn tables_may_differ_only_while_a_timer_runs() {
+    for (start, may_differ) in [(170.0, true), (100.0, false)] {
+        let ledger = ledger(&[(State::Down, Some(S1), start, FOREVER)]);
+        let tables = [&table_with(&ledger, Some(0)), &table_with(&ledger, None)];
+        assert_eq!(check_history(&ledger, tables).is_empty(), may_differ);
+    }
+}
+
+#[test]
+fn evacuation_may_be_refused_only_for_another_server_with_weight_0() {
+    for (drained, may_fail) in [(S2, true), (S1, false)] {
+        let ledger = ledger(&[(State::Drained, Some(drained), 100.0, FOREVER)]);
+        assert_eq!(Command::Evacuate(S1).check_failure(&ledger, 199.0, "refused").is_none(), may_fail);
+    }
+}
+
+#[test]
+fn killed_roll_excuses_a_sysctl_only_on_its_director() {
+    let mut ledger = ledger(&[(State::Set(Sysctl::QuiescentTemplate), None, 0.0, FOREVER)]);
+    ledger.killed_rolls.insert(D1);
+    assert_eq!(check_sysctl(&ledger, D1, Sysctl::NodestConn, "1"), None);
+    assert!(check_sysctl(&ledger, D2, Sysctl::NodestConn, "1").is_some());
+    assert!(check_sysctl(&ledger, D1, Sysctl::QuiescentTemplate, "0").is_some());
+}

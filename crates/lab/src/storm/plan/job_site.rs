@@ -1,0 +1,153 @@
+//! The sites on which an admin's jobs are played: two directors with direct routing, and several services on the same servers.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::table::{Protocol, ServiceKey};
+
+use super::settings::{EVEN, FIXED, Knob, knob};
+use super::topology::{MAIN_PORT, OTHER_PORT, SECOND_PORT, UDP_PORT};
+use super::{Instance, Layout, Server, Settings, keywords};
+
+const MOSTLY: &[&str] = &["0", "1", "1", "1", "1"];
+const SELDOM: &[&str] = &["0", "0", "0", "0", "0", "1"];
+
+/// The settings that only these sites have. They also use `layout`, `has.s3`, `udp`, `hash`, `sync` and `nopreempt`.
+pub(super) const JOB_KNOBS: &[Knob] = &[
+    // The schedule consists of jobs.
+    knob("jobs", EVEN, FIXED),
+    // There is a persistent service beside the plain one.
+    knob("sticky", MOSTLY, FIXED),
+    // Another program manages a persistent service on the same servers.
+    knob("other-service", SELDOM, FIXED),
+    // A second VIP has a service, and either no instance, or one whose master is d2.
+    knob("second-vip", &["none", "none", "none", "none", "none", "none", "unused", "crossed"], FIXED),
+    knob("interval", &["6", "1"], FIXED),
+    knob("health-page", MOSTLY, FIXED),
+    knob("via-vip", EVEN, FIXED),
+    knob("reset-after", &["none", "30", "30", "30", "30", "30", "0"], FIXED),
+    knob("share-drains", MOSTLY, FIXED),
+    knob("follow-checks", MOSTLY, FIXED),
+    // The daemons run as another user, with capabilities.
+    knob("no-root", SELDOM, FIXED),
+];
+
+/// The weight of each server in a table.
+pub(crate) type Weights = BTreeMap<Server, u32>;
+
+keywords! {
+    /// A virtual service of such a site.
+    Service {
+        /// TCP without persistence.
+        Plain = "plain",
+        /// TCP with persistence.
+        Sticky = "sticky",
+        /// UDP without persistence.
+        Udp = "udp",
+        /// TCP on the second VIP.
+        Second = "second",
+        /// The persistent service of another program.
+        Other = "other",
+    }
+}
+
+impl Service {
+    pub(crate) fn address(self) -> SocketAddr {
+        let (instance, port) = match self {
+            Self::Plain => (Instance::A, MAIN_PORT),
+            Self::Sticky => (Instance::A, SECOND_PORT),
+            Self::Udp => (Instance::A, UDP_PORT),
+            Self::Second => (Instance::B, MAIN_PORT),
+            Self::Other => (Instance::A, OTHER_PORT),
+        };
+        SocketAddr::new(instance.vip(), port)
+    }
+
+    pub(crate) fn key(self) -> ServiceKey {
+        let protocol = if self == Self::Udp { Protocol::Udp } else { Protocol::Tcp };
+        ServiceKey::Addr { protocol, vip: Endpoint::new(self.address().ip(), self.address().port()) }
+    }
+
+    /// The options of ipvsadm that select the service.
+    pub(crate) fn selector(self) -> String {
+        format!("{} {}", if self == Self::Udp { "-u" } else { "-t" }, self.address())
+    }
+
+    pub(crate) fn is_persistent(self) -> bool {
+        matches!(self, Self::Sticky | Self::Other)
+    }
+}
+
+/// The settings of such a site, without those that the others rule out.
+#[derive(Clone, Debug)]
+pub(crate) struct JobSite(pub(crate) Settings);
+
+impl JobSite {
+    pub(crate) fn is_on(&self, name: &str) -> bool {
+        self.0.is_on(name)
+    }
+
+    /// Returns true for a rules file, and false for a keepalived.conf.
+    pub(crate) fn has_rules(&self) -> bool {
+        self.0.layout() == Layout::Rules
+    }
+
+    pub(crate) fn servers(&self) -> &'static [Server] {
+        &Server::ALL[..if self.is_on("has.s3") { 3 } else { 2 }]
+    }
+
+    pub(crate) fn initial_weights(&self) -> Weights {
+        self.servers().iter().map(|server| (*server, 1)).collect()
+    }
+
+    /// The services of the admin's configuration.
+    pub(crate) fn services(&self) -> Vec<Service> {
+        let mut services = vec![Service::Plain];
+        services.extend(self.is_on("sticky").then_some(Service::Sticky));
+        services.extend(self.is_on("udp").then_some(Service::Udp));
+        services.extend(self.has_second_vip().then_some(Service::Second));
+        services
+    }
+
+    pub(crate) fn has_second_vip(&self) -> bool {
+        self.0.text("second-vip") != "none"
+    }
+
+    /// Only a keepalived.conf can have a second instance.
+    pub(crate) fn has_two_masters(&self) -> bool {
+        self.0.text("second-vip") == "crossed" && !self.has_rules()
+    }
+
+    pub(crate) fn preempts(&self) -> bool {
+        !self.is_on("nopreempt") || self.has_two_masters()
+    }
+
+    pub(crate) fn is_hashed(&self) -> bool {
+        self.0.text("hash") == "sh"
+    }
+
+    /// The seconds between two checks.
+    pub(crate) fn interval(&self) -> u32 {
+        self.0.get("interval")
+    }
+
+    /// The seconds in which a server that has returned passes a check, even if an earlier attempt must time out first.
+    pub(crate) fn check_time(&self) -> f64 {
+        f64::from(self.interval() + 3)
+    }
+
+    /// The seconds of `--reset-after`.
+    pub(crate) fn reset_after(&self) -> Option<u32> {
+        self.0.text("reset-after").parse().ok()
+    }
+
+    pub(crate) fn shares_drains(&self) -> bool {
+        self.is_on("share-drains") && self.reset_after().is_some()
+    }
+
+    /// The seconds in which every change must take effect. The slowest is a lost host, with three timeouts a second apart.
+    pub(crate) fn settling_time(&self) -> f64 {
+        f64::from(self.interval() + 14)
+    }
+}
