@@ -5,7 +5,7 @@ use lab::storm::plan::{JOB_INCIDENTS, Mode, generate};
 use lab::storm::play::{CONVERGENCE_TIMEOUT, run};
 
 /// Together, these seeds have both kinds of configuration and most kinds of jobs.
-const SEEDS: &[u64] = &[5, 7, 9, 11, 12, 37, 53, 90];
+const SEEDS: &[u64] = &[7, 8, 9, 11, 13, 32, 37, 90];
 
 /// Plays commands that the ledger does not record, and asserts that they break these promises.
 fn assert_breaks(schedule: &str, promises: &[Invariant]) {
