@@ -123,3 +123,22 @@ fn sticky_client_leaves_a_listed_server_without_any_option() {
     site.expect(&[(1, 1), (2, 1)]);
     wait(30 * SECONDS, "the restored sysctl", || sysctl() == "0\n");
 }
+
+#[test]
+fn listed_server_leaves_if_a_pool_still_uses_it_after_the_time_of_a_restart() {
+    let site = WebSite::new();
+    site.director.ok("ip address add 10.0.0.100/32 dev ens192");
+    site.director.write(FILE, &web(&[(1, 1), (2, 0)]));
+    let daemon = site.start(WATCH);
+    let mut stream = site.client.on_net(|| TcpStream::connect("10.0.0.100:80").expect("a connection"));
+    site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.2 -g -w 1"));
+    site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.1 -g -w 0"));
+
+    site.fail_page(1);
+    daemon.wait_for_line("10.0.0.1:80 is down", 10 * SECONDS);
+    pause(40 * SECONDS);
+    assert_eq!(weights(&site.director), [(1, 0), (2, 1)], "a silent connection is no reason to leave");
+
+    stream.write_all(b"HEAD / HTTP/1.1\r\nHost: site\r\n\r\n").expect("a request");
+    site.expect(&[(2, 1)]);
+}

@@ -6,10 +6,10 @@
 mod counters;
 pub(crate) mod demand;
 pub(crate) mod lease;
-mod live_flows;
 mod loan;
 mod orphans;
 pub(crate) mod pause;
 pub(crate) mod reset_after;
+mod restart_time;
 pub(crate) mod roll;
 mod servers_file;

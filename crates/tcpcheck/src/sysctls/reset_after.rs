@@ -17,8 +17,8 @@ use lvs_protocol::sysctl_command::set_permanently;
 
 use super::demand::{self, Counters, Demand, Entry, Removal, TemplateSysctl, UnhealthyServers};
 use super::lease::Lease;
-use super::live_flows::LiveFlows;
 use super::orphans::{Deletions, FLUSH_TIME, Orphans};
+use super::restart_time::RestartTimes;
 use super::servers_file::ServersFile;
 use super::{counters, pause, roll};
 
@@ -54,7 +54,7 @@ pub(crate) struct ResetSysctls {
     template: Lease,
     orphans: Orphans,
     servers_file: ServersFile,
-    live_flows: LiveFlows,
+    restart_times: RestartTimes,
     /// True if the kernel drops the connections of a removed server at once.
     flushes: bool,
     /// The servers that had weight 0 at the last update.
@@ -75,7 +75,7 @@ impl ResetSysctls {
             template: Lease::new(ExpireQuiescentTemplate),
             orphans: Orphans::default(),
             servers_file: ServersFile::new(servers_file),
-            live_flows: LiveFlows::default(),
+            restart_times: RestartTimes::default(),
             flushes: KernelVersion::running().is_some_and(KernelVersion::flushes_removed_servers),
             idle: BTreeSet::new(),
             arrivals_end: Time::ZERO,
@@ -172,7 +172,7 @@ impl ResetSysctls {
         now: Time,
     ) -> Followup {
         if !self.is_enabled && unhealthy.parked.is_empty() {
-            self.live_flows = LiveFlows::default();
+            self.restart_times = RestartTimes::default();
             self.release();
             return Followup::default();
         }
@@ -187,7 +187,8 @@ impl ResetSysctls {
 
         let Demand { mut stranding, spares_sticky_suspects, .. } =
             self.borrow(&counters, unhealthy, removal, now);
-        stranding.append(&mut self.live_flows.observe(&counters.idle, &unhealthy.parked, now));
+        let template = self.template_sysctl();
+        stranding.append(&mut self.restart_times.observe(&counters.idle, &unhealthy.parked, template, now));
 
         let ended = clock::now();
         self.earliest_update = ended + (ended.since(began) * BACKOFF_FACTOR).min(FAILURE_POLL_INTERVAL);
