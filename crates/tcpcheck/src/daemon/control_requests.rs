@@ -85,7 +85,7 @@ impl Daemon {
             Request::Checked(server, age) => readiness::respond(monitor, server, Some(clock::now() - age)),
             Request::Serving(server) => readiness::respond(monitor, server, None),
             Request::SyncRules => {
-                self.adopt_outside_edits_now(clock::now());
+                self.sync_rules(clock::now());
                 String::new()
             }
             Request::RollState(_) if self.announcer.is_some() => bail!(RequestError::ActiveActive),

@@ -5,6 +5,7 @@ use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::Table;
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::running_table::Access;
 
 use crate::daemon::Daemon;
@@ -63,6 +64,18 @@ impl Daemon {
         rules.publish_withheld(&self.monitor, now);
         if let Some(parsed) = rules.finish_resync(&access, now) {
             self.apply_edited_table(parsed, now);
+        }
+    }
+
+    /// Responds to ipvsctl, which is about to edit the table or has just done so.
+    pub(in crate::daemon) fn sync_rules(&mut self, now: Time) {
+        self.adopt_outside_edits_now(now);
+
+        // A borrowed sysctl would move the sticky clients of a server that has just got weight 0.
+        if let Some(kernel) =
+            self.table.as_mut().filter(|_| IpvsSysctl::ExpireQuiescentTemplate.is_temporary())
+        {
+            kernel.writer().sysctls.request_update(now);
         }
     }
 
