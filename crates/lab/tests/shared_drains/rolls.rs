@@ -50,12 +50,37 @@ fn killed_roll_lets_an_open_connection_finish_and_then_leaves_no_sysctl() {
     let roll = pair[0].host.spawn("tcpcheck roll 10.0.0.1 -- true");
     roll.wait_for_line("waiting for 1 connection", 30 * SECONDS);
     roll.kill();
-    pause(5 * SECONDS);
+    pause(90 * SECONDS);
 
     server.set_read_timeout(Some(5 * SECONDS)).expect("a timeout");
     client.write_all(b"?").expect("an open connection");
     server.read_exact(&mut [0]).expect("the client's byte");
+
+    drop((client, server));
     expect_evacuated(&pair);
+}
+
+#[test]
+fn open_connection_of_a_failed_roll_does_not_make_a_plain_drain_move_clients() {
+    let network = Network::new();
+    let listener = network.servers[0].0.on_net(|| TcpListener::bind("0.0.0.0:81").expect("a socket"));
+    let _other = network.servers[2].0.spawn("lab server r3 81");
+    let rules = "-A -t 10.0.0.100:81 -s rr\n-a -t 10.0.0.100:81 -r 10.0.0.1 -g\n";
+    let pair = network.pair(&Files { rules: Files::sticky().rules + rules, ..Files::sticky() });
+    let _open = (network.client.on_net(|| TcpStream::connect((VIP, 81)).expect("a connection")), listener);
+    for director in &pair {
+        director.host.ok("ipvsctl -a -t 10.0.0.100:81 -r 10.0.0.3 -g");
+    }
+    pair[0].confirmed("tcpcheck resume 10.0.0.3 --wait 20s");
+    let before = network.visit();
+
+    assert_eq!(pair[0].host.run(&format!("{ROLL} false")).status, 1);
+    pair[0].confirmed("tcpcheck drain 10.0.0.2");
+
+    assert!(pair[0].lists_first_server());
+    for (old, new) in before.iter().zip(network.visit()) {
+        assert!(old == "r1" || new == *old, "{old} became {new}");
+    }
 }
 
 #[test]

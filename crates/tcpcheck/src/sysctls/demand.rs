@@ -25,8 +25,8 @@ pub(crate) struct UnhealthyServers {
     pub has_sticky_failure: bool,
     /// The services of this daemon. It is filled only during such a failure.
     pub own_services: BTreeSet<ServiceKey>,
-    /// True if a roll on any director may be updating a sticky server. The command sets the sysctl only on its own host.
-    pub has_shared_roll: bool,
+    /// The sticky servers that a roll on any director may be updating. The command sets the sysctl only on its own host.
+    pub rolled: BTreeSet<Entry>,
 }
 
 /// What the kernel's counters show.
@@ -108,17 +108,17 @@ pub(super) fn decide(
             must_move.insert(server.entry);
         } else if unhealthy.suspected.contains(&server.entry) {
             has_diverted_suspect = true;
-        } else {
+        } else if !unhealthy.rolled.contains(&server.entry) {
             must_stay = true;
         }
     }
 
     let may_be_on = match template {
-        TemplateSysctl::Switchable => !must_stay || unhealthy.has_shared_roll,
+        TemplateSysctl::Switchable => !must_stay,
         TemplateSysctl::KeptOn => true,
         TemplateSysctl::ReadOnly => false,
     };
-    let is_needed = may_be_on && (unhealthy.has_shared_roll || !must_move.is_empty());
+    let is_needed = may_be_on && (!unhealthy.rolled.is_empty() || !must_move.is_empty());
     if !may_be_on {
         stranding.extend(must_move);
     }
@@ -210,17 +210,17 @@ mod tests {
     }
 
     #[test]
-    fn shared_roll_holds_the_template_sysctl_even_before_a_template_arrives() {
-        let unhealthy = UnhealthyServers { has_shared_roll: true, ..UnhealthyServers::default() };
+    fn shared_roll_holds_the_template_sysctl_unless_that_moves_other_clients() {
+        const ROLLED: u8 = 5;
+        let unhealthy = UnhealthyServers { rolled: [entry(ROLLED)].into(), ..UnhealthyServers::default() };
         for (idle, template, expected) in [
-            (unused(DRAINED), Switchable, true),
-            (sticky(DRAINED), Switchable, true),
-            (sticky(DRAINED), ReadOnly, false),
+            (vec![unused(ROLLED)], Switchable, true),
+            (vec![sticky(ROLLED), unused(DRAINED)], Switchable, true),
+            (vec![sticky(ROLLED), sticky(DRAINED)], Switchable, false),
+            (vec![sticky(ROLLED)], ReadOnly, false),
         ] {
-            assert_eq!(
-                decide(&counters(&[idle]), &unhealthy, false, template, FLUSHES).expire_quiescent_template,
-                expected
-            );
+            let demand = decide(&counters(&idle), &unhealthy, false, template, FLUSHES);
+            assert_eq!(demand.expire_quiescent_template, expected, "{idle:?}, {template:?}");
         }
     }
 

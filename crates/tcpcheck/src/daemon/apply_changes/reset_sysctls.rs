@@ -32,7 +32,12 @@ impl Daemon {
         }
 
         let mut unhealthy = self.monitor.unhealthy_servers();
-        unhealthy.has_shared_roll = self.args.share_drains && self.monitor.is_rolling_sticky_server();
+        if self.args.share_drains {
+            for server in self.monitor.rolling_sticky_servers() {
+                unhealthy.rolled.extend(self.monitor.table_entries(server));
+            }
+        }
+
         let followup = table.update_sysctls(&unhealthy, now);
         self.monitor.spare_sticky_suspects(followup.spares_sticky_suspects);
         if followup.has_raised_weight && self.rules.is_some() {

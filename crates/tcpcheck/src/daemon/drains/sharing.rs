@@ -15,7 +15,6 @@ use lvs_protocol::shared_drains::{
 };
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
-use super::stopped_rolls::RollWatch;
 use crate::control::drain_request::{DrainRequest, SharedEffect};
 use crate::daemon::{Daemon, RELAYS};
 use crate::drain::drain_list::{DrainList, selections};
@@ -31,7 +30,6 @@ pub(in crate::daemon) struct Sharing {
     /// The configured servers and their hosts. Most reloads never need them.
     configured: OnceCell<BTreeSet<Drained>>,
     clock_log: RateLimiter,
-    pub(super) roll: RollWatch,
 }
 
 impl Sharing {
@@ -63,8 +61,8 @@ impl Daemon {
         } else if self.sharing.is_none() {
             match self.open_relays(now) {
                 Ok(relays) => {
-                    let (directors, configured, clock_log, roll) = Default::default();
-                    self.sharing = Some(Sharing { relays, directors, configured, clock_log, roll });
+                    let (directors, configured, clock_log) = Default::default();
+                    self.sharing = Some(Sharing { relays, directors, configured, clock_log });
                 }
                 Err(e) => log::error!("--share-drains has no effect: {e}"),
             }
