@@ -110,3 +110,16 @@ fn drain_on_the_master_takes_the_server_from_its_running_roll() {
     assert!(output.status == 1 && output.stderr.contains("someone else has drained it"), "{output}");
     assert_eq!([master.drains(), backup.drains()], [["r1"]; 2]);
 }
+
+#[test]
+fn drain_on_the_master_takes_the_server_from_a_failed_roll() {
+    let network = Network::new();
+    let pair = network.pair(&Files::plain());
+    assert_eq!(pair[0].host.run(&format!("{ROLL} false")).status, 1);
+    for director in &pair {
+        director.confirmed("tcpcheck drain 10.0.0.1");
+    }
+
+    assert_eq!(pair[0].host.run(&format!("{ROLL} true")).status, 1);
+    assert_eq!(pair.each_ref().map(Director::drains), [["r1"]; 2]);
+}

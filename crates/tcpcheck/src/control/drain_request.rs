@@ -131,7 +131,7 @@ impl DrainRequest {
         if self.shared_effect == SharedEffect::Repeat && monitor.drains().of_rolls().contains(&server) {
             text += &format!(
                 "{WARNING_PREFIX}{server} still belongs to a roll, which resumes it after its update; \
-                 to prevent that, drain it where the roll runs, or omit it from the next one\n"
+                 to prevent that, drain it on the master\n"
             );
         }
         for index in monitor.services_with(server) {

@@ -94,7 +94,7 @@ impl Daemon {
     /// Returns the list after a request, with the stamps that make it the newest.
     pub(in crate::daemon) fn stamped(&self, request: &DrainRequest) -> DrainList {
         let (mut drains, own) = (request.drains.clone(), self.monitor.drains());
-        let Some(Sharing { directors, .. }) = &self.sharing else { return drains };
+        let Some(sharing @ Sharing { directors, .. }) = &self.sharing else { return drains };
         if request.shared_effect == SharedEffect::Keep {
             return drains;
         }
@@ -102,8 +102,10 @@ impl Daemon {
         if request.shared_effect == SharedEffect::Repeat {
             for &server in &request.servers {
                 let Some(latest) = own.shared_entry(server).max(directors.latest(server)) else { continue };
-                // As without the option, a drain takes a server from a roll that runs on this host.
-                if !(latest.state.is_rolled && roll::is_running()) {
+                // As without the option, a drain takes a server from a roll on the director that would run it.
+                let is_taken = latest.state.is_rolled
+                    && (roll::is_running() || self.sees_all_clients(server, &sharing.cluster(clock::now())));
+                if !is_taken {
                     merge::keep_repeated(&mut drains, latest);
                 }
             }
