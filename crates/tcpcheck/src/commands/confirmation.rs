@@ -14,6 +14,8 @@ use super::local_vrrpd::LocalVrrpd;
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// By then, both daemons have forgotten a director that stopped when the wait began.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
+/// By then, another director has sent a checksum that is newer than the command.
+const CHECKSUM_DELAY: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Why a change may not be in effect on another director.
@@ -39,8 +41,8 @@ pub(super) enum Gap {
     )]
     SameDrains(IpAddr),
     #[error(
-        "director {0} did not confirm: only its advertisements arrive; it needs --share-drains and UDP port 8848; \
-         repeat the command there"
+        "director {0} did not confirm: only its advertisements arrive; give it --share-drains and open UDP \
+         port 8848, or remove that option here"
     )]
     OnlyAdvertises(IpAddr),
     #[error("director {0} did not confirm: its messages have stopped arriving; see 'vrrpd status' there")]
@@ -157,8 +159,11 @@ pub(super) fn wait(daemon: &Client, servers: &[Drained]) -> Result<Option<Spread
             timeout = SILENCE_TIMEOUT;
         }
 
-        let is_pending =
-            spread.has_unconfirmed_director() || (state.is_starting && spread.confirmed.is_empty());
+        let may_be_stale = clock::now().since(started) < CHECKSUM_DELAY
+            && spread.gaps.iter().any(|gap| matches!(gap, Gap::SameDrains(_)));
+        let is_pending = spread.has_unconfirmed_director()
+            || may_be_stale
+            || (state.is_starting && spread.confirmed.is_empty());
         if !is_pending || clock::now().since(started) >= timeout {
             return Ok(Some(spread));
         }

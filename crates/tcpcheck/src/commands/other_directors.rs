@@ -7,7 +7,7 @@ use lvs_core::sys::output::Results;
 use lvs_protocol::tcpcheck::{Client, Drained};
 
 use super::client::warn;
-use super::confirmation::{self, Spread};
+use super::confirmation::{self, Gap, Spread};
 use super::local_vrrpd::LocalVrrpd;
 use crate::scale_out::by_vip::LocalVips;
 
@@ -28,9 +28,13 @@ pub(super) fn report_confirmations(daemon: &Client, servers: &[Drained]) -> Opti
 /// Fails if a director that may be alive could still give the servers new clients.
 pub(super) fn require_confirmations(spread: &Spread, servers: &[Drained]) -> Result<()> {
     let list = servers.iter().map(Drained::to_string).collect::<Vec<_>>().join(" ");
+    // This host would not learn of a repetition on such a director.
+    let is_cut_off = spread.gaps.iter().any(|gap| matches!(gap, Gap::OnlyAdvertises(_)));
+    let remedy =
+        if is_cut_off { "until the command has succeeded there" } else { "and repeat this command there" };
     ensure!(
         !spread.has_unconfirmed_director(),
-        "another director could still send clients to {list}, so keep it running; repeat this command there"
+        "another director could still send clients to {list}, so keep it running {remedy}"
     );
     Ok(())
 }
