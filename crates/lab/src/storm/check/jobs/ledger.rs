@@ -215,10 +215,17 @@ impl Ledger {
         let has_server = servers.iter().any(serves);
         self.set(State::NoServer, None, !has_server);
 
-        // tcpcheck(8), EDITING THE TABLE MANUALLY: with a keepalived.conf, an edit ends when the server goes down.
         for &server in servers {
+            // tcpcheck(8), EDITING THE TABLE MANUALLY: with a keepalived.conf, an edit ends when the server goes down.
             if self.has_manual_edit(server) && self.holds(&[State::Down], Some(server)) {
                 self.set(State::Lapsed, Some(server), true);
+            }
+
+            // tcpcheck(8), "The running table": ipvsadm's weight 0 is reverted while a handover runs both sync daemons.
+            let is_unread_zero =
+                self.holds(&[State::Unread], Some(server)) && self.holds(&[State::Zero], Some(server));
+            if is_unread_zero && self.holds(&[State::Failover], None) {
+                self.set(State::Unknown, Some(server), true);
             }
         }
     }

@@ -120,6 +120,17 @@ fn edit_beside_a_keepalived_conf_ends_only_if_its_server_fails() {
 }
 
 #[test]
+fn failover_excuses_only_a_weight_0_that_tcpcheck_has_not_read() {
+    for (edited_at, is_judged) in [(198.0, false), (180.0, true)] {
+        let mut ledger =
+            ledger(&[(State::Unread, Some(S1), edited_at, 6.0), (State::Failover, None, 199.0, 5.0)]);
+        ledger.set_weight(S1, Some(0));
+        ledger.derive(D1);
+        assert_eq!(!check_intent(&ledger, D1, &table_with(&ledger, Some(1))).is_empty(), is_judged);
+    }
+}
+
+#[test]
 fn tables_may_differ_only_while_a_timer_runs() {
     for (start, may_differ) in [(170.0, true), (100.0, false)] {
         let ledger = ledger(&[(State::Down, Some(S1), start, FOREVER)]);
