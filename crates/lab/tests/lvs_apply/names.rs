@@ -93,3 +93,26 @@ fn start_without_any_resolved_rule_exits_so_that_systemd_repeats_it() {
         assert_eq!(output.status, status, "{output}");
     }
 }
+
+#[test]
+fn new_address_keeps_the_unsaved_edits_at_a_reload_and_a_restart() {
+    let (mut cluster, host) = with_names("10.0.0.1 web1.example\n10.0.0.2 web2.example\n");
+    cluster.add_server(3, &[VIP]);
+    cluster.start();
+    let with_edit = |servers: &[u8]| cluster.files.with_servers(servers).rules().replacen("-w 1", "-w 0", 1);
+    let (moved, back) = (with_edit(&[1, 3]), with_edit(&[1, 2]));
+    host.ok("ipvsctl -e -t 10.0.0.111:80 -r 10.0.0.1:80 -g -w 0");
+
+    host.write("/etc/hosts", "10.0.0.1 web1.example\n10.0.0.3 web2.example\n");
+    host.ok("tcpcheck reload");
+    assert_eq!(host.ok("ipvsctl -Sn"), moved);
+
+    host.write("/etc/hosts", "10.0.0.1 web1.example\n");
+    cluster.master.daemons.clear();
+    cluster.master.start(Setup::Recommended);
+    assert_eq!(host.ok("ipvsctl -Sn"), moved);
+
+    append(&host, "/etc/hosts", "10.0.0.2 web2.example\n");
+    wait(20 * SECONDS, "the new address", || host.ok("ipvsctl -Sn") == back);
+    assert_eq!(host.tcpcheck_status().unsaved_changes, Some(1));
+}

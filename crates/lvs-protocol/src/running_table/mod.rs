@@ -8,12 +8,14 @@
 
 mod edit;
 mod editor;
+mod moves;
 mod rule_lines;
 mod store;
 mod table;
 mod withheld;
 
 pub use editor::{EditScope, Editor};
+pub use moves::Hosts;
 pub use store::{Access, CHECKSUMS_INTERVAL, DaemonClaim, Store, WriteError};
 pub use table::{EmptyFile, RunningTable, Save, add_missing, parse_rules, rule_text};
 pub use withheld::Withheld;

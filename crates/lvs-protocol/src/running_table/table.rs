@@ -13,6 +13,7 @@ use lvs_core::table_file::TableFile;
 use serde::{Deserialize, Serialize};
 
 use super::edit::Edit;
+use super::moves::{Hosts, Moves};
 use super::{EditScope, Withheld, rule_lines};
 use crate::checksums::Checksum;
 
@@ -31,6 +32,9 @@ pub struct RunningTable {
     saved: String,
     /// The table before `-C`, until a service is added or the daemon restores it.
     cleared: Option<String>,
+    /// The addresses with which the file was last loaded. Earlier releases ignore and omit them.
+    #[serde(default, skip_serializing_if = "Hosts::is_empty")]
+    hosts: Hosts,
 }
 
 /// The observation that the running table has been saved to the rules file.
@@ -49,7 +53,7 @@ impl RunningTable {
     /// Returns an empty table, into which `file` has not been loaded yet.
     pub fn new(file: String, is_editable: bool) -> Self {
         let (rules, saved) = (String::new(), String::new());
-        Self { file, socket: PathBuf::new(), is_editable, rules, saved, cleared: None }
+        Self { file, socket: PathBuf::new(), is_editable, rules, saved, cleared: None, hosts: Hosts::new() }
     }
 
     /// Returns the services and their servers.
@@ -71,6 +75,7 @@ impl RunningTable {
     /// Takes the rules of `other`, and keeps the fields that describe the daemon.
     pub fn take_rules_of(&mut self, other: Self) {
         (self.rules, self.saved, self.cleared) = (other.rules, other.saved, other.cleared);
+        self.hosts = other.hosts;
     }
 
     pub(super) fn begin_edit(&self, scope: EditScope) -> Edit {
@@ -190,6 +195,26 @@ impl RunningTable {
         }
         let Some(in_file) = self.read_file(names) else { return false };
         self.find_save(&in_file).is_some_and(|save| self.record_save(save))
+    }
+
+    /// Returns the addresses that the file's host names had at its last load.
+    pub fn hosts(&self) -> &Hosts {
+        &self.hosts
+    }
+
+    /// Moves each entry whose host name has a new address in `hosts`, with its unsaved edits. `in_file` has those addresses.
+    ///
+    /// Call it before [`Self::merge`], which would take a new address for a change of the file.
+    pub fn follow_hosts(&mut self, in_file: &Table, hosts: &Hosts) {
+        if self.hosts == *hosts {
+            return;
+        }
+
+        self.undo_clear();
+        let saved = parse_rules(&self.saved);
+        let moves = Moves::find((&saved, &self.hosts), (in_file, hosts));
+        (self.rules, self.saved) = (rule_text(&moves.apply(self.table())), rule_text(&moves.apply(saved)));
+        self.hosts.clone_from(hosts);
     }
 
     /// Replaces the table with the file's if that has changed since the two last agreed. Returns the edits that this drops.

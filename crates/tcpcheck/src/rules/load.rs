@@ -21,7 +21,7 @@ use lvs_protocol::running_table::{Access, DaemonClaim, EmptyFile, RunningTable, 
 use super::edits::EditSchedule;
 use super::replica::{Replica, Superseded};
 use super::withheld::WithheldServers;
-use super::{Rules, rules_file};
+use super::{Resolved, Rules, rules_file};
 use crate::config::build_checks::ServerId;
 use crate::error::UsageError;
 use crate::log_lines::{LogLines, shortened};
@@ -49,7 +49,7 @@ pub(crate) struct HostServices {
 
 /// A valid rules file that has been read for a reload, with the lock of the running table.
 pub(crate) struct RulesReload {
-    file: TableFile,
+    resolved: Resolved,
     store: Store,
     /// The running table as it was stored when the lock was taken, unless it was unreadable.
     stored: Option<RunningTable>,
@@ -62,18 +62,18 @@ impl RulesReload {
         // The file is read without the lock, which a blocked read would hold forever.
         loop {
             let before = store.read().unwrap_or_default();
-            let file = rules_file::read_valid(path)?;
+            let resolved = rules_file::read_valid(path)?;
             let access = store.lock()?;
             let stored = store.read().unwrap_or_default();
             if before.zip(stored.as_ref()).is_none_or(|(before, stored)| stored.has_same_save_as(&before)) {
-                return Ok(Self { file, store, stored, access });
+                return Ok(Self { resolved, store, stored, access });
             }
         }
     }
 
     /// Returns the table of the file.
     pub(crate) fn table(&self) -> &Table {
-        &self.file.table
+        &self.resolved.file.table
     }
 
     /// Returns the access under which the edits before the reload are applied.
@@ -144,7 +144,9 @@ impl Rules {
         claim: impl FnOnce(Table) -> anyhow::Result<()>,
     ) -> anyhow::Result<(Parsed, LogLines)> {
         ensure!(!reload.is_stale(self.running()), Superseded);
-        let (mut file, mut running) = (std::mem::take(&mut reload.file), self.running().clone());
+        let Resolved { mut file, hosts, .. } = std::mem::take(&mut reload.resolved);
+        let mut running = self.running().clone();
+        running.follow_hosts(&file.table, &hosts);
         let mut notes = describe_access(&reload.access);
         notes.extend(merge(&mut running, &mut file, host)?);
         claim(running.table())?;
@@ -164,13 +166,15 @@ fn merge_at_start(
     notes: &mut LogLines,
 ) -> anyhow::Result<TableFile> {
     running.undo_clear();
-    let merged = rules_file::read(path).and_then(|mut file| {
+    let merged = Resolved::read(path, running.hosts()).and_then(|Resolved { mut file, hosts, .. }| {
+        running.follow_hosts(&file.table, &hosts);
         notes.extend(merge(running, &mut file, host)?);
         Ok(file)
     });
     match merged {
         Ok(file) => Ok(file),
-        // After any other status than that of a usage error, systemd starts the daemon again.
+        // After any other status than that of a usage error, systemd starts the daemon again. If it ran without a service
+        // instead, `vrrpd --follow-checks` would see no failure, and could take the VIP.
         Err(why) if running.rules().is_empty() && why.is::<rules_file::Unresolved>() => Err(why),
         Err(why) if running.rules().is_empty() => Err(UsageError(why.to_string()).into()),
         Err(why) => {
@@ -244,7 +248,9 @@ pub(crate) struct Preview {
 
 /// Returns the configuration that a start would use, without claiming or changing the running table.
 pub(crate) fn preview(settings: &Settings, host: &HostServices) -> anyhow::Result<Parsed> {
-    Ok(preview_merge(rules_file::read(&settings.file)?, settings, host)?.parsed)
+    let known = Store::read_existing()?.map(|running| running.hosts().clone()).unwrap_or_default();
+    let resolved = Resolved::read(&settings.file, &known)?;
+    Ok(preview_merge(resolved, settings, host)?.parsed)
 }
 
 /// Like [`preview`] for a reload, which fails on any bad rule.
@@ -252,11 +258,15 @@ pub(crate) fn preview_reload(settings: &Settings, host: &HostServices) -> anyhow
     preview_merge(rules_file::read_valid(&settings.file)?, settings, host)
 }
 
-fn preview_merge(mut file: TableFile, settings: &Settings, host: &HostServices) -> anyhow::Result<Preview> {
+fn preview_merge(resolved: Resolved, settings: &Settings, host: &HostServices) -> anyhow::Result<Preview> {
+    let Resolved { mut file, hosts, .. } = resolved;
     let mut running = settings.empty_table()?;
     if let Some(stored) = Store::read_existing()? {
         running.take_rules_of(stored);
     }
+    let old_rules = running.rules().to_owned();
+    running.follow_hosts(&file.table, &hosts);
+
     let before = running.clone();
     let candidate = Kind::Rules.substitute();
     merge(&mut running, &mut file, host).map_err(|empty| match &candidate {
@@ -273,8 +283,7 @@ fn preview_merge(mut file: TableFile, settings: &Settings, host: &HostServices) 
     }
 
     file.table = running.table();
-    let (has_changed, dropped_edits) =
-        (running.rules() != before.rules(), before.edits_missing_from(&file.table));
+    let (has_changed, dropped_edits) = (running.rules() != old_rules, before.edits_missing_from(&file.table));
     Ok(Preview { parsed: file.into_config(&settings.file), has_changed, dropped_edits, kept_edits })
 }
 

@@ -28,7 +28,7 @@ pub(crate) use self::load::{
     HostServices, RulesReload, Settings, discard_for, preview, preview_failed_servers, preview_reload,
 };
 use self::replica::Replica;
-pub(crate) use self::rules_file::read as read_file;
+pub(crate) use self::rules_file::{Resolved, read as read_file};
 use self::withheld::WithheldServers;
 use crate::config::build_checks::ServerId;
 use crate::monitor::Monitor;

@@ -79,3 +79,33 @@ fn file_that_still_has_a_deleted_service_is_no_save() {
     let running = RunningTable { saved: rules(&[1]) + FOREIGN, ..edited() };
     assert!(running.find_save(&parse_rules(&(rules(&[1, 2, 3]) + FOREIGN))).is_none());
 }
+
+#[test]
+fn edits_follow_the_new_addresses_of_host_names() {
+    let hosts = |lasts: [u8; 3]| -> Hosts {
+        ["vip", "web1", "web2"]
+            .map(str::to_owned)
+            .into_iter()
+            .zip(lasts.map(|n| [10, 0, 0, n].into()))
+            .collect()
+    };
+    let first_at_0 = |servers: &[u8]| rules(servers).replacen("-w 1", "-w 0", 1);
+    let on_101 = |rules: String| rules.replace(".100:", ".101:");
+
+    for (edited, new, file, expected) in [
+        (first_at_0(&[1, 2]), [100, 1, 3], rules(&[1, 3]), first_at_0(&[1, 3])),
+        (first_at_0(&[1, 2]), [100, 3, 2], rules(&[2, 3]), first_at_0(&[3, 2])),
+        (first_at_0(&[1, 2]), [100, 2, 1], rules(&[1, 2]), first_at_0(&[2, 1])),
+        (first_at_0(&[3, 1, 2]), [100, 1, 3], rules(&[1, 3]), first_at_0(&[3, 1])),
+        (rules(&[1]), [100, 1, 3], rules(&[1, 3]), rules(&[1])),
+        (rules(&[1, 2, 4]), [101, 1, 3], on_101(rules(&[1, 3])), on_101(rules(&[1, 3, 4]))),
+    ] {
+        let empty = RunningTable::new("rules".into(), true);
+        let mut running = RunningTable { saved: rules(&[1, 2]), hosts: hosts([100, 1, 2]), ..empty };
+        running.set_table(&parse_rules(&edited));
+
+        running.follow_hosts(&parse_rules(&file), &hosts(new));
+
+        assert_eq!(merge(&mut running, &file).unwrap(), (rule_text(&parse_rules(&expected)), vec![]));
+    }
+}

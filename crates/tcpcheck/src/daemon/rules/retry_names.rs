@@ -15,12 +15,12 @@ use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::sys::file;
 use lvs_core::sys::poll::Interest;
 use lvs_core::sys::process::background_task::Background;
-use lvs_core::table_file::TableFile;
 use lvs_core::time::Time;
 use lvs_protocol::running_table::Store;
 
 use crate::daemon::Daemon;
 use crate::daemon::event_loop::NAMES;
+use crate::rules::Resolved;
 
 const STACK_BYTES: usize = 1 << 20;
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -71,8 +71,9 @@ impl Attempt {
             return None;
         }
 
-        let names = Lookups::of_unknown_hosts();
-        let mut parsed = TableFile::parse(&self.path, &text, &names);
+        let known = before.as_ref().map(|running| running.hosts().clone()).unwrap_or_default();
+        let Resolved { file: mut parsed, hosts, has_failed_name } =
+            Resolved::parse(&self.path, &text, &Lookups::of_unknown_hosts(), &known);
         parsed.table.services.retain(|key, _| !self.services_of_others.contains(key));
 
         if let Some(before) = before {
@@ -80,6 +81,7 @@ impl Attempt {
             let edited = Store::create().ok()?.edit(|running| {
                 is_usable = running.has_same_save_as(&before) && !running.is_cleared();
                 if is_usable {
+                    running.follow_hosts(&parsed.table, &hosts);
                     running.add_skipped_rules(parsed.table);
                 }
             });
@@ -88,7 +90,7 @@ impl Attempt {
             }
         }
 
-        if names.has_failed() {
+        if has_failed_name {
             return None;
         }
         let has_errors = parsed.findings.iter().any(|finding| finding.severity == Severity::Error);

@@ -1,0 +1,91 @@
+//! Finds the services and servers whose host names have new addresses. No I/O.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr};
+
+use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::table::{ServiceKey, Table};
+
+/// The address of each host name of a rules file.
+pub type Hosts = BTreeMap<String, Ipv4Addr>;
+
+/// The new keys of a table's entries, by their old keys.
+#[derive(Default)]
+pub(super) struct Moves {
+    services: BTreeMap<ServiceKey, ServiceKey>,
+    servers: BTreeMap<ServiceKey, BTreeMap<Endpoint, Endpoint>>,
+}
+
+impl Moves {
+    /// Finds the entries of the table `loaded` that `in_file` has at the new address of one of the names.
+    pub(super) fn find((loaded, old): (&Table, &Hosts), (in_file, new): (&Table, &Hosts)) -> Self {
+        let mut changes = Vec::new();
+        for (name, from) in old {
+            if let Some(to) = new.get(name).filter(|to| *to != from) {
+                changes.push((IpAddr::V4(*from), IpAddr::V4(*to)));
+            }
+        }
+
+        let mut moves = Self::default();
+        for (key, entry) in &loaded.services {
+            let mut new_key = *key;
+            if let ServiceKey::Addr { protocol, vip } = *key {
+                let key_of = |vip| ServiceKey::Addr { protocol, vip };
+                if let Some(vip) = moved(vip, &changes, |vip| in_file.services.contains_key(&key_of(vip))) {
+                    new_key = key_of(vip);
+                    moves.services.insert(*key, new_key);
+                }
+            }
+
+            let Some(listed) = in_file.services.get(&new_key) else { continue };
+            for server in entry.servers.keys() {
+                if let Some(to) = moved(*server, &changes, |server| listed.servers.contains_key(&server)) {
+                    moves.servers.entry(*key).or_default().insert(*server, to);
+                }
+            }
+        }
+        moves
+    }
+
+    /// Returns `table` with the new keys.
+    pub(super) fn apply(&self, mut table: Table) -> Table {
+        for (key, servers) in &self.servers {
+            if let Some(entry) = table.services.get_mut(key) {
+                rename(&mut entry.servers, servers);
+            }
+        }
+        rename(&mut table.services, &self.services);
+        table
+    }
+}
+
+/// Returns the new place of `endpoint`, if the file has that.
+fn moved(
+    endpoint: Endpoint,
+    changes: &[(IpAddr, IpAddr)],
+    is_in_file: impl Fn(Endpoint) -> bool,
+) -> Option<Endpoint> {
+    // The file may spell this entry as a number, or with another name.
+    if is_in_file(endpoint) && changes.iter().all(|(_, to)| *to != endpoint.addr) {
+        return None;
+    }
+
+    for (from, to) in changes {
+        let place = Endpoint::new(*to, endpoint.port);
+        if *from == endpoint.addr && is_in_file(place) {
+            return Some(place);
+        }
+    }
+    None
+}
+
+/// Two entries may swap their keys. An entry that an admin has added at the new key stays.
+fn rename<K: Ord + Copy, V>(entries: &mut BTreeMap<K, V>, keys: &BTreeMap<K, K>) {
+    let mut taken = Vec::new();
+    for (old, new) in keys {
+        taken.extend(entries.remove(old).map(|value| (*new, value)));
+    }
+    for (key, value) in taken {
+        entries.entry(key).or_insert(value);
+    }
+}
