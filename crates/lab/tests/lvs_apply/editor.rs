@@ -1,10 +1,11 @@
 //! `--edit` installs only an edit that has passed, and loses none.
 
 use lab::fixtures::readme_setup::RULES_FILE;
+use lab::fixtures::units::OPTIONS_FILE;
 use lab::{Host, Output, SECONDS, wait};
 
 use crate::cluster::Cluster;
-use crate::files::{CANDIDATES, INSTALLED, NEW_VIP, Setup, leaves_etc_alone, read_both};
+use crate::files::{CANDIDATES, INSTALLED, NEW_VIP, Setup, edit, leaves_etc_alone, read_both};
 use crate::run::{Run, lvs_apply, with_status};
 
 pub(crate) const NEW_WEIGHT: &str = r#"sed -i 's/-w 1/-w 2/' "$1""#;
@@ -161,4 +162,14 @@ fn keyboard_signals_are_left_to_the_editor() {
 
     with_status(host.run(&format!("setsid -w env --default-signal {EDIT} --json")), "applied");
     assert_eq!(host.read("/run/signals"), "\n\n");
+}
+
+#[test]
+fn old_unused_check_with_a_query_blocks_no_change() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    edit(host, OPTIONS_FILE, "--rules", "--check 10.0.0.111:81=http://:81/health?full=1 --rules");
+    host.ok("vrrpd reload --all");
+
+    edit_with(host, NEW_WEIGHT, "", "applied");
 }

@@ -100,7 +100,10 @@ fn new_unused_checks(args: &WatchArgs, config: &Config) -> Vec<UnusedCheck> {
     }
 
     if let Ok(Some(status)) = Client::ask_first::<Status>(&Request::Status, TIMEOUT) {
-        unused.retain(|new| status.unused_checks.iter().all(|old| old.check != new.check));
+        // The daemon masks the queries for a client that it does not trust.
+        for old in &status.unused_checks {
+            unused.retain(|new| old.check != new.check && old.check != masked(new).check);
+        }
     }
     unused.iter().map(masked).collect()
 }
