@@ -136,6 +136,9 @@ impl Round<'_> {
     /// Completes and prints the report.
     fn conclude(&self, result: &Result<Status, CommandError>, report: &mut Report) -> Next {
         report.finish(result);
+        if !report.installed.is_empty() {
+            self.candidates.record_installation();
+        }
         let next = Next::after(report, result.as_ref().err(), self.mode);
 
         let is_kept = next != Next::Done && self.candidates.differ();

@@ -55,6 +55,13 @@ impl Tested<'_> {
         self.restores_table() || self.candidates.is_some_and(Candidates::are_edits)
     }
 
+    /// Returns true if applying would drop an edit that was made after the tests began.
+    fn would_drop_new_edit(&self) -> bool {
+        let has_new_edit = unsaved_edits::read().iter().any(|edit| !self.known_edits.contains(edit));
+        has_new_edit
+            && (self.candidates.is_some_and(Candidates::has_rules) || !unsaved_edits::survive_reload())
+    }
+
     /// Returns true if the admin has left the editor without a change.
     fn is_unedited(&self, mode: Mode) -> bool {
         mode.has_editor && !self.candidates.is_some_and(Candidates::differ)
@@ -157,14 +164,14 @@ pub(crate) fn finish(tested: &Tested<'_>, mode: Mode, report: &mut Report) -> Re
 
 /// Fails if a file has changed since the tests began, or the table has a new edit that nobody has confirmed to drop.
 fn check_files(tested: &Tested<'_>) -> Result<(), CommandError> {
-    let Tested { candidates, files, known_edits, .. } = tested;
+    let Tested { candidates, files, .. } = tested;
     if let Some(candidates) = candidates {
         candidates.check_targets()?;
     }
     if files.have_changed() || candidates.is_some_and(Candidates::have_changed) {
         return Err(CommandError::Edited);
     }
-    if tested.protects_edits() && unsaved_edits::read().iter().any(|edit| !known_edits.contains(edit)) {
+    if tested.protects_edits() && tested.would_drop_new_edit() {
         return Err(CommandError::Edited);
     }
     Ok(())
@@ -242,17 +249,23 @@ fn apply(tested: &Tested<'_>, report: &mut Report) -> Result<(), CommandError> {
         unsaved_edits::drop_all()?;
         report.unsaved_edits = None;
     }
-    confirm(&tested.director)
+    confirm(tested)
 }
 
 fn reload() -> Result<(), CommandError> {
     commands::run("vrrpd", &["reload", "--all", "--socket", &vrrpd_socket_name()])
 }
 
-fn confirm(tested: &Director) -> Result<(), CommandError> {
+fn confirm(tested: &Tested<'_>) -> Result<(), CommandError> {
     let wait = Wait::start(CONFIRMATION_TIMEOUT).map_err(WaitError::from)?;
     loop {
-        let missing = compare::unapplied(tested, &read_director(None)?);
+        let now = read_director(None)?;
+        // New options leave the table to the commands that have edited it since the tests.
+        let is_table_edited = tested.candidates.is_some_and(|candidates| !candidates.has_rules())
+            && unsaved_edits::read() != tested.known_edits;
+        let missing =
+            if is_table_edited { compare::list(&now) } else { compare::unapplied(&tested.director, &now) };
+
         let Some(first) = missing.first() else { return Ok(()) };
         if wait.pause(CONFIRMATION_INTERVAL).is_err() {
             return Err(CommandError::Failed(format!("the daemons do not run what was tested: {first}")));

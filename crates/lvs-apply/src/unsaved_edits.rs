@@ -2,21 +2,48 @@
 
 use std::time::Duration;
 
+use lvs_core::conf;
+use lvs_core::rule::Names;
 use lvs_core::sys::resolver::System;
-use lvs_protocol::running_table::{RunningTable, Store, WriteError};
+use lvs_core::table_file::TableFile;
+use lvs_protocol::running_table::{Hosts, RunningTable, Store, WriteError};
 use lvs_protocol::tcpcheck::{Client, Request};
 
 const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the edits as rule lines, including those of the original ipvsadm. The plan reports an unreadable table.
 pub(crate) fn read() -> Vec<String> {
-    let Ok(Some(running)) = Store::read_existing() else { return Vec::new() };
-    // This fails if the daemon is stopped, and the stored table is then the latest one.
-    _ = Client { socket: running.socket, timeout: SYNC_TIMEOUT }.send(&Request::SyncRules);
-
-    let Ok(Some(mut running)) = Store::read_existing() else { return Vec::new() };
-    running.detect_save(&System);
+    let Some(running) = running_table() else { return Vec::new() };
     running.unsaved_edits().iter().map(ToString::to_string).collect()
+}
+
+/// Like [`read`], for the edits that the table of the file `rules` lacks.
+pub(crate) fn missing_from(rules: &[u8]) -> Vec<String> {
+    let Some(running) = running_table().filter(RunningTable::has_unsaved_edits) else { return Vec::new() };
+    let in_file = TableFile::parse(&running.file, &conf::decode(rules), &System).table;
+    running.edits_missing_from(&in_file).iter().map(ToString::to_string).collect()
+}
+
+/// Returns true if the installed rules file has no change for whose sake a reload would drop the edits.
+pub(crate) fn survive_reload() -> bool {
+    let Some(mut running) = running_table() else { return true };
+    let Some(in_file) = running.read_file(&System) else { return false };
+    running.follow_hosts(&in_file, &current_addresses(running.hosts()));
+    running.is_loaded(&in_file)
+}
+
+fn current_addresses(hosts: &Hosts) -> Hosts {
+    hosts.keys().filter_map(|name| Some((name.clone(), System.host(name)?))).collect()
+}
+
+fn running_table() -> Option<RunningTable> {
+    let socket = Store::read_existing().ok()??.socket;
+    // This fails if the daemon is stopped, and the stored table is then the latest one.
+    _ = Client { socket, timeout: SYNC_TIMEOUT }.send(&Request::SyncRules);
+
+    let mut running = Store::read_existing().ok()??;
+    running.detect_save(&System);
+    Some(running)
 }
 
 /// Gives the running table the rules of the loaded file. The daemon applies them before it responds to its next request.

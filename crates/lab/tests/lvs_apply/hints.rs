@@ -58,6 +58,21 @@ fn kept_copy_is_applied_only_until_someone_else_changes_the_file() {
 }
 
 #[test]
+fn kept_copy_can_be_corrected_after_its_installation() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    host.script("/run/editor", NEW_WEIGHT);
+    let dry_run = host.run(&format!("{EDIT} -n"));
+    let command = hint(&dry_run, "to go on");
+    paste(host, &command);
+
+    append(host, command.split(' ').find(|word| word.ends_with("/rules")).unwrap_or_default(), "# again\n");
+    paste(host, &command);
+
+    assert_eq!(host.read(RULES_FILE), cluster.files.rules().replace("-w 1", "-w 2") + "# again\n");
+}
+
+#[test]
 fn new_vip_is_prepared_applied_and_retired_with_the_printed_commands() {
     let cluster = Cluster::running(Setup::Recommended);
     let backup = cluster.start_backup();

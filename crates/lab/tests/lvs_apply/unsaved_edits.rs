@@ -120,3 +120,33 @@ fn editor_without_a_change_applies_an_edit_in_place_only_once_confirmed() {
 
     edit_with(host, "true", "--yes", "applied");
 }
+
+#[test]
+fn edit_is_shown_although_an_overridden_line_has_its_text() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    let overridden = format!("{MAINTENANCE}\n{}\n", MAINTENANCE.replace("-w 0", "-w 1"));
+    host.write(RULES_FILE, &(cluster.files.rules() + &overridden));
+    host.ok(&format!("ipvsctl {MAINTENANCE}"));
+
+    edit_with(host, r#"cp "$1" /run/shown"#, "", "refused");
+
+    assert!(host.read("/run/shown").ends_with(&format!("#unsaved: {MAINTENANCE}\n")));
+}
+
+#[test]
+fn options_are_edited_while_a_script_sets_weights() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    // A copy of lvs-apply finds this doctor, which it runs between its tests and the installation.
+    let doctor = host.sh("command -v lvs-doctor").stdout;
+    host.ok("mkdir /run/bin");
+    host.script("/run/bin/lvs-doctor", &format!("ipvsctl {MAINTENANCE}; exec {} \"$@\"", doctor.trim()));
+    host.script("/run/editor", r#"sed -i s/healthz/ready/ "$1""#);
+    host.sh("cp $(command -v lvs-apply) /run/bin");
+
+    let output = host.sh("PATH=/run/bin:$PATH EDITOR=/run/editor lvs-apply --json --edit options --yes");
+
+    with_status(output, "applied");
+    assert!(kernel_table(host).contains("10.0.0.1:80 -g -w 0"));
+}

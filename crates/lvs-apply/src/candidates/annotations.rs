@@ -7,17 +7,15 @@ const HEADING: [&str; 2] = [
     "# To keep one for good, delete the first word of its line.",
 ];
 
-/// Appends the edits that `rules` does not have yet. Returns `None` if there is nothing to add, or the file is JSON.
+/// Appends the edits to `rules`. Returns `None` if there is nothing to add, or the file is JSON.
 pub(super) fn add(rules: &[u8], edits: &[String]) -> Option<Vec<u8>> {
     let text = String::from_utf8_lossy(rules);
-    let missing: Vec<_> =
-        edits.iter().filter(|edit| !text.lines().any(|line| line.trim() == *edit)).collect();
-    if missing.is_empty() || text.trim_start().starts_with(['{', '[']) {
+    if edits.is_empty() || text.trim_start().starts_with(['{', '[']) {
         return None;
     }
 
     let mut annotated = terminated(rules);
-    for line in HEADING.into_iter().chain(missing.into_iter().map(String::as_str)) {
+    for line in HEADING.into_iter().chain(edits.iter().map(String::as_str)) {
         annotated.extend(format!("{PREFIX}{line}\n").bytes());
     }
     Some(annotated)
@@ -59,7 +57,6 @@ mod tests {
             let uncommented = String::from_utf8(shown).unwrap().replace("#unsaved: -", "-");
             let kept = remove(uncommented.as_bytes(), original);
             assert_eq!(kept, [terminated(original), b"-D -t 10.0.0.1:80\n".to_vec()].concat());
-            assert_eq!(add(&kept, &edits), None);
         }
         assert_eq!(add(b"{}", &edits), None);
     }

@@ -37,6 +37,8 @@ pub(super) struct Candidate {
     is_streamed: bool,
     /// True if it comes from the editor, in this run or in the one that has kept it.
     is_edit: bool,
+    /// The copy of an earlier run from which it comes.
+    kept_source: Option<PathBuf>,
 }
 
 impl Candidate {
@@ -74,6 +76,7 @@ struct Input {
     bytes: Vec<u8>,
     is_streamed: bool,
     provenance: Option<Provenance>,
+    kept_source: Option<PathBuf>,
 }
 
 impl Candidates {
@@ -117,10 +120,11 @@ impl Candidates {
 
         let target = target.ok_or(CandidateError::NoRulesFile)?;
         let old = read_installed(&target)?;
-        let Input { bytes: new, is_streamed, provenance } = input.unwrap_or_else(|| Input {
+        let Input { bytes: new, is_streamed, provenance, kept_source } = input.unwrap_or_else(|| Input {
             bytes: old.clone().unwrap_or_default(),
             is_streamed: false,
             provenance: None,
+            kept_source: None,
         });
         if provenance.is_some_and(|kept| !kept.replaces(old.as_deref())) && old.as_ref() != Some(&new) {
             return Err(CandidateError::Outdated { target, edit_command: edit_command_for(&[kind]) });
@@ -131,7 +135,7 @@ impl Candidates {
         file::replace_file(&copy, &new, PRIVATE_MODE).map_err(CandidateError::io("write", &copy))?;
         Provenance::new(old.as_deref(), is_edit).write(&copy).map_err(CandidateError::io("write", &copy))?;
 
-        self.files.push(Candidate { kind, target, old, new, copy, is_streamed, is_edit });
+        self.files.push(Candidate { kind, target, old, new, copy, is_streamed, is_edit, kept_source });
         Ok(())
     }
 
@@ -139,7 +143,9 @@ impl Candidates {
     pub(crate) fn edit(&mut self) -> Result<(), CandidateError> {
         let Some(editor) = &self.editor else { return Ok(()) };
         for candidate in self.files.iter().filter(|file| file.kind == Kind::Rules) {
-            if let Some(annotated) = annotations::add(&candidate.new, &unsaved_edits::read()) {
+            if let Some(annotated) =
+                annotations::add(&candidate.new, &unsaved_edits::missing_from(&candidate.new))
+            {
                 candidate.write_copy(&annotated)?;
             }
         }
@@ -170,6 +176,16 @@ impl Candidates {
             }
         }
         Ok(())
+    }
+
+    /// Records that the installed files now come from these copies, so that a correction of a copy undoes nobody's work.
+    pub(crate) fn record_installation(&self) {
+        for Candidate { new, copy, is_edit, kept_source, .. } in &self.files {
+            for path in iter::once(copy).chain(kept_source) {
+                // After a failure, the copy counts as outdated, which is safe.
+                _ = Provenance::new(Some(new), *is_edit).write(path);
+            }
+        }
     }
 
     /// Returns true if a copy no longer has the contents that would be installed.
@@ -268,7 +284,8 @@ fn read_source(kind: Kind, path: &Path) -> Result<Input, CandidateError> {
     }
 
     let is_streamed = path == Path::new(STANDARD_INPUT) || !path.is_file();
-    Ok(Input { bytes, is_streamed, provenance: Provenance::read(path) })
+    let provenance = Provenance::read(path);
+    Ok(Input { bytes, is_streamed, provenance, kept_source: provenance.map(|_| path.to_owned()) })
 }
 
 fn read_source_bytes(kind: Kind, path: &Path) -> Result<Vec<u8>, CandidateError> {

@@ -13,7 +13,7 @@ use super::copies::{PRIVATE_MODE, checksum};
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Provenance {
-    /// The checksum of the installed file when the copy was made.
+    /// The checksum of the installed file when the copy was made, or last installed.
     replaces: Checksum,
     /// True if the copy comes from the editor.
     pub(super) is_edit: bool,
