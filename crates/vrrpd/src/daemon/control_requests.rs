@@ -107,7 +107,7 @@ impl<S: ConfigSource> Daemon<S> {
         let instances = self.instances.iter().map(|i| (i, self.split_brain.state(i)));
         let report = report::build(instances, |script| self.watch.runs(script, trusted), moment);
         Report {
-            connection_sync: self.handover.connection_sync(),
+            connection_sync: self.handover.connection_sync(self.reconciler.is_sync_daemon_displaced()),
             handover: self.handover.status(&self.instances, &self.network.host, moment.now),
             directors: self.handover.other_directors(&self.instances, &self.network.host, moment.now),
             shared_drains: self.handover.shared_drains(moment.now),

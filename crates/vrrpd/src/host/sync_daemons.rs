@@ -19,6 +19,9 @@ use crate::host::snapshot::HostSnapshot;
 /// that uses the loopback interface.
 pub const HANDOVER_TTL: u8 = 112;
 
+/// A foreign daemon that is back at the check after each of this many replacements has an owner that restores it.
+const MAX_REPLACEMENTS: u32 = 3;
+
 /// An IPVS sync daemon that vrrpd has started or adopted. It is part of the state file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnedDaemon {
@@ -53,6 +56,40 @@ pub struct SyncDaemons {
     needs_check: bool,
     /// The errors of the last attempt, which are not logged again.
     errors: Vec<String>,
+    rivals: Rivals,
+}
+
+/// The foreign daemons that have obstructed the desired ones at each of the latest checks.
+#[derive(Default)]
+struct Rivals {
+    daemons: Vec<Daemon>,
+    checks: u32,
+}
+
+impl Rivals {
+    /// Records and logs the result of a check.
+    fn observe(&mut self, daemons: Vec<Daemon>) {
+        let is_repeated = !daemons.is_empty() && daemons == self.daemons;
+        *self = Self { daemons, checks: if is_repeated { self.checks.saturating_add(1) } else { 1 } };
+
+        for Daemon { interface, sync_id, .. } in &self.daemons {
+            if !self.have_won() {
+                log::warn!(
+                    "replacing another program's sync daemon on {interface} with ID {sync_id}; \
+                     if ipvsadm.service has started it, set DAEMON=none in /etc/default/ipvsadm"
+                );
+            } else if self.checks == MAX_REPLACEMENTS + 1 {
+                log::error!(
+                    "another program keeps restoring its sync daemon on {interface} with ID {sync_id}, so that one stays; \
+                     give both programs the same lvs_sync_daemon settings"
+                );
+            }
+        }
+    }
+
+    fn have_won(&self) -> bool {
+        self.checks > MAX_REPLACEMENTS
+    }
 }
 
 impl SyncDaemons {
@@ -72,6 +109,11 @@ impl SyncDaemons {
         self.is_changed |= is_changed;
         self.desired = Some(desired);
         is_changed
+    }
+
+    /// Returns true if another program's daemon stays in the place of a desired one.
+    pub fn is_displaced(&self) -> bool {
+        self.rivals.have_won() && self.desired.as_ref().is_some_and(|desired| !desired.is_empty())
     }
 
     /// Makes the next [`SyncDaemons::prepare`] query the kernel even if no interface has changed.
@@ -104,21 +146,20 @@ impl SyncDaemons {
         }
 
         let running = running();
-        let foreign = match without_link {
-            _ if takes_over => Foreign::Stop,
-            Some(_) => Foreign::Keep,
-            None => Foreign::StopIfObstructing,
-        };
-        for daemon in running.iter().filter(|_| foreign == Foreign::StopIfObstructing) {
-            if bound.iter().any(|own| obstructs(daemon, &own.daemon)) {
-                let Daemon { interface, sync_id, .. } = daemon;
-                log::warn!(
-                    "replacing another program's sync daemon on {interface} with ID {sync_id}; \
-                     if ipvsadm.service has started it, set DAEMON=none in /etc/default/ipvsadm"
-                );
-            }
+        let mut rivals = Vec::new();
+        if !takes_over && without_link.is_none() {
+            rivals.clone_from(&running);
+            rivals.retain(|daemon| bound.iter().any(|own| obstructs(daemon, &own.daemon)));
         }
+        self.rivals.observe(rivals);
 
+        let foreign = if takes_over {
+            Foreign::Stop
+        } else if without_link.is_some() || self.rivals.have_won() {
+            Foreign::Keep
+        } else {
+            Foreign::StopIfObstructing
+        };
         let operations = plan(&bound, &self.owned, &running, foreign);
         let new: Vec<OwnedDaemon> =
             bound.iter().filter(|daemon| !self.owned.contains(daemon)).cloned().collect();

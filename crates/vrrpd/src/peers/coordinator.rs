@@ -110,8 +110,8 @@ impl Handover {
     }
 
     /// Returns the state of connection sync, or `None` without `lvs_sync_daemon`.
-    pub fn connection_sync(&self) -> Option<ConnectionSync> {
-        self.resync.report()
+    pub fn connection_sync(&self, is_displaced: bool) -> Option<ConnectionSync> {
+        self.resync.report(is_displaced)
     }
 
     /// Returns the state of the least prepared instance, or `None` if no instance has load-balanced services.

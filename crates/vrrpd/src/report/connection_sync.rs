@@ -33,8 +33,12 @@ impl SyncStatus {
         self.last_transfer = Some(summary);
     }
 
-    pub(crate) fn report(&self, interface: &str) -> ConnectionSync {
+    /// `is_displaced` is true if another program's sync daemon stays in the place of vrrpd's.
+    pub(crate) fn report(&self, interface: &str, is_displaced: bool) -> ConnectionSync {
         let (state, detail) = match &self.condition {
+            _ if is_displaced => {
+                (SyncState::Down, "another program keeps restoring a sync daemon with other settings")
+            }
             Condition::InSync => (SyncState::InSync, "the backup has the master's connection table"),
             Condition::Syncing => {
                 (SyncState::Syncing, "the backup does not have the whole connection table yet")

@@ -79,7 +79,7 @@ mod tests {
         router.rejected.clear();
         let mut sync = SyncStatus::default();
         sync.condition = Condition::NoBackup;
-        report.connection_sync = Some(sync.report("ens192"));
+        report.connection_sync = Some(sync.report("ens192", false));
         report
     }
 

@@ -221,6 +221,11 @@ impl Reconciler {
         }
     }
 
+    /// Returns true if another program's sync daemon stays in the place of vrrpd's.
+    pub fn is_sync_daemon_displaced(&self) -> bool {
+        self.sync_daemons.is_displaced()
+    }
+
     fn reconcile_sync_daemons(&mut self, host: &HostSnapshot) {
         let operations = self.sync_daemons.prepare(host);
         if !operations.is_empty() {

@@ -99,7 +99,7 @@ impl Resync {
     }
 
     /// Returns the state of connection sync, or `None` without `lvs_sync_daemon`.
-    pub(in crate::peers) fn report(&self) -> Option<ConnectionSync> {
-        Some(self.status.lock().report(&self.plan.as_ref()?.target.interface))
+    pub(in crate::peers) fn report(&self, is_displaced: bool) -> Option<ConnectionSync> {
+        Some(self.status.lock().report(&self.plan.as_ref()?.target.interface, is_displaced))
     }
 }
