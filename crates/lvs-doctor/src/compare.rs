@@ -65,17 +65,24 @@ pub(crate) fn compare(reports: &[Report]) -> Result<Report> {
         }
     }
     hash_order::compare(&nodes, &mut found);
-    if nodes.iter().any(|node| node.state.rules_file.is_some()) {
-        adapt_to_rules(&mut found);
+    if let Some(file) = nodes.iter().find_map(|node| node.state.rules_file.as_ref()) {
+        adapt_to_rules(file, nodes.iter().all(|node| node.state.edits_copies), &mut found);
     }
     own_problems::add(reports, &mut found);
     Ok(found.into_report(nodes.iter().map(|node| node.host).collect::<Vec<_>>().join(", ")))
 }
 
 /// Replaces the fixes that edit keepalived.conf, for directors that have a rules file.
-fn adapt_to_rules(found: &mut Problems) {
+fn adapt_to_rules(file: &str, edits_copies: bool, found: &mut Problems) {
     for problem in &mut found.0 {
         problem.fix = match (problem.fix.as_str(), &problem.code) {
+            (ALIGN, Code::ServiceDiffers) if !edits_copies => format!(
+                "on each director: vi {} && lvs-apply --strict  # make them agree; save any unsaved edits first",
+                word(file)
+            ),
+            (ALIGN, _) if !edits_copies => {
+                "give vrrpd the same settings on each director, then run lvs-apply --strict".to_owned()
+            }
             (ALIGN, Code::ServiceDiffers) => {
                 "on each director: lvs-apply --edit  # make them agree".to_owned()
             }

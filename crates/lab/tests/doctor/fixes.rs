@@ -89,6 +89,37 @@ fn fixes_of_the_options() {
 }
 
 #[test]
+fn fixes_of_a_comparison() {
+    let cluster = twins();
+    let master = cluster.host("d1");
+    let compare = || -> Value {
+        for name in ["d1", "d2"] {
+            master.write(&format!("/run/{name}.json"), &cluster.host(name).run("lvs-doctor --json").stdout);
+        }
+        let output = master.run("lvs-doctor compare --json /run/d1.json /run/d2.json");
+        serde_json::from_str(&output.stdout).expect("a report")
+    };
+
+    for (cause, code, editor) in [
+        (format!("sed -i 's/-w 1/-w 2/' {RULES}"), "service-differs", RESTORE_RULES),
+        (
+            "sed -i 's/interval 1s/interval 2s/' /etc/default/lvs-tools".to_owned(),
+            "checks-differ",
+            RESTORE_OPTIONS,
+        ),
+    ] {
+        cluster.sh("d1", &format!("{cause}; vrrpd reload --all"));
+        let report = compare();
+        let fix = finding(&report, code).expect(code)["fix"].as_str().expect("a fix");
+
+        let command = fix.strip_prefix("on each director: ").expect(fix);
+        cluster.sh("d1 d2", &format!("export EDITOR='{editor}'; {command}"));
+
+        assert_eq!(finding(&compare(), code), None);
+    }
+}
+
+#[test]
 fn debians_ipvsadm_service_is_named_and_its_services_are_moved_first() {
     let cluster = twins();
     let syslog = "-A -u 10.0.0.100:514 -s rr\n-a -u 10.0.0.100:514 -r 10.0.0.11:514 -g -w 1\n";
@@ -121,6 +152,27 @@ fn rhels_ipvsadm_service_is_named_while_it_is_enabled() {
     cluster.sh("d1", &format!("mkdir -p {wants}; ln -s /usr/lib/systemd/system/ipvsadm.service {wants}"));
 
     assert_eq!(fix_ends_finding(&cluster, "ipvsadm-service", "false")["severity"], "warning");
+}
+
+#[test]
+fn sync_daemon_that_keeps_returning_stays_and_is_reported() {
+    let cluster = twins();
+    let master = cluster.host("d1");
+    let is_foreign = || master.ok("ipvsctl -L --daemon").contains("syncid=7");
+    let state = || master.run("vrrpd status").stdout;
+    assert!(state().contains("in sync"), "{}", state());
+
+    wait(60 * SECONDS, "the end of the replacements", || {
+        if !is_foreign() {
+            master.sh("ipvsctl --stop-daemon master; ipvsctl --start-daemon master --mcast-interface ens192 --syncid 7");
+        }
+        state().contains("another program")
+    });
+    lab::pause(25 * SECONDS);
+    assert!(is_foreign() && !state().contains("in sync"), "{}", state());
+
+    master.ok("ipvsctl --stop-daemon master");
+    wait(30 * SECONDS, "vrrpd's sync daemon", || state().contains("in sync"));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Compares what only directors with `tcpcheck watch --rules` report: the checksums, the check options and the saved files.
 
+use lvs_core::shell::word;
 use lvs_protocol::checksums::{ComparedState, Part};
 
 use super::{ALIGN, Node};
@@ -7,6 +8,8 @@ use crate::report::Severity::{Note, Warning};
 use crate::report::{Code, Problems};
 
 const ALIGN_OPTIONS: &str = "on each director: lvs-apply --edit options  # make TCPCHECK_OPTIONS equal";
+const ALIGN_OPTIONS_IN_PLACE: &str =
+    "make TCPCHECK_OPTIONS equal on the directors, then run lvs-apply --strict";
 const ALIGN_DRAINS: &str = "repeat the drains on the other director";
 
 /// Reports the differences between two directors that `found` does not have yet.
@@ -14,10 +17,11 @@ pub(super) fn compare(a: Node<'_>, b: Node<'_>, found: &mut Problems) {
     if a.state.rules_file.is_none() || b.state.rules_file.is_none() {
         return;
     }
+    let edits_copies = a.state.edits_copies && b.state.edits_copies;
     if let (Some(ours), Some(theirs)) = (&a.state.compared, &b.state.compared) {
-        running_state([a.host, b.host], ours, theirs, found);
+        running_state([a.host, b.host], ours, theirs, edits_copies, found);
     }
-    saved_tables(a, b, found);
+    saved_tables(a, b, edits_copies, found);
     for node in [a, b] {
         let parts = match (&node.state.compared, node.state.saved_table) {
             (Some(_), Some(_)) => continue,
@@ -34,7 +38,13 @@ fn has_code(found: &Problems, code: &Code) -> bool {
     found.0.iter().any(|problem| problem.code == *code)
 }
 
-fn running_state([a, b]: [&str; 2], ours: &ComparedState, theirs: &ComparedState, found: &mut Problems) {
+fn running_state(
+    [a, b]: [&str; 2],
+    ours: &ComparedState,
+    theirs: &ComparedState,
+    edits_copies: bool,
+    found: &mut Problems,
+) {
     for part in ours.checksums.differences(&theirs.checksums) {
         match part {
             // The summary of a configuration omits some settings, such as connection thresholds.
@@ -48,7 +58,8 @@ fn running_state([a, b]: [&str; 2], ours: &ComparedState, theirs: &ComparedState
             }
             Part::CheckOptions => {
                 let cause = contrast("the checks", [(a, &ours.check_options), (b, &theirs.check_options)]);
-                found.add(Warning, Code::ChecksDiffer, "tcpcheck", &cause, ALIGN_OPTIONS);
+                let fix = if edits_copies { ALIGN_OPTIONS } else { ALIGN_OPTIONS_IN_PLACE };
+                found.add(Warning, Code::ChecksDiffer, "tcpcheck", &cause, fix);
             }
             _ => {}
         }
@@ -67,7 +78,7 @@ fn contrast(subject: &str, [first, second]: [(&str, &[String]); 2]) -> String {
     format!("{subject} differ: {}", clauses.join("; "))
 }
 
-fn saved_tables(a: Node<'_>, b: Node<'_>, found: &mut Problems) {
+fn saved_tables(a: Node<'_>, b: Node<'_>, edits_copies: bool, found: &mut Problems) {
     let (Some(ours), Some(theirs)) = (a.state.saved_table, b.state.saved_table) else { return };
     let unsaved = [a, b].into_iter().find(|node| node.notes.iter().any(|n| n.code == Code::UnsavedChanges));
     // Files that agree with different running tables add nothing to that warning.
@@ -83,6 +94,10 @@ fn saved_tables(a: Node<'_>, b: Node<'_>, found: &mut Problems) {
         None => ("each director", a),
     };
     let file = node.state.rules_file.as_deref().unwrap_or_default();
-    let fix = format!("on {place}: lvs-apply --edit  # make the files agree");
+    let fix = if edits_copies {
+        format!("on {place}: lvs-apply --edit  # make the files agree")
+    } else {
+        format!("on {place}: ipvsctl save {}", word(file))
+    };
     found.add(Warning, Code::SavedTableDiffers, file, &cause, &fix);
 }

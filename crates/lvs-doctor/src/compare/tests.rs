@@ -305,3 +305,19 @@ fn order_in_the_kernels_is_noted_only_if_it_moves_clients() {
     }
     assert!(fix("dh", true).unwrap().starts_with("on d2"));
 }
+
+#[test]
+fn edit_of_a_copy_is_advised_only_if_it_works_on_each_director() {
+    for (table, edits_copies) in [("table", true), ("table", false), ("other", true), ("other", false)] {
+        let mut reports = [with_rules(1, "table", None, "--rise=1"), with_rules(2, table, None, "--rise=2")];
+        reports[0].director.as_mut().unwrap().edits_copies = true;
+        let second = reports[1].director.as_mut().unwrap();
+        (second.edits_copies, second.saved_table) = (edits_copies, Some(Checksum::of("saved")));
+        second.config.as_mut().unwrap().sync = None;
+
+        let problems = compare(&reports).unwrap().problems;
+
+        assert_eq!(problems.len(), 3, "{problems:?}");
+        assert!(problems.iter().all(|found| found.fix.contains("--edit") == edits_copies), "{problems:?}");
+    }
+}

@@ -36,7 +36,7 @@ fn suits_lvs_apply(Evidence { config, daemons, .. }: &Evidence) -> bool {
 }
 
 /// Returns true if `lvs-apply --edit` works here, which it does if neither daemon reads a keepalived.conf.
-fn edits_copies(evidence @ Evidence { config, daemons, .. }: &Evidence) -> bool {
+pub(super) fn edits_copies(evidence @ Evidence { config, daemons, .. }: &Evidence) -> bool {
     let reads_config = config.vrrp_file.is_some() || config.is_file_read && !config.has_rules;
     let would_read_default = config.has_keepalived_conf && !(config.has_rules && config.has_vrrp_options);
     !reads_config

@@ -43,6 +43,7 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
             hash_order: ipvs.hash_order.get().cloned().unwrap_or_default(),
             rules_file: config.has_rules.then(|| config.file.clone()),
             saved_table: config.saved_table,
+            edits_copies: config.has_rules && super::fixes::edits_copies(evidence),
             compared: daemons.checks.get().and_then(|status| status.compared.clone()),
         });
         crash = connection_sync::crash(config, daemons, ipvs);

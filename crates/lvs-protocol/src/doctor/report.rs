@@ -81,6 +81,9 @@ pub struct Director<C> {
     /// The checksum of the table in that file; `None` if it is unusable, or in the report of an older release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub saved_table: Option<Checksum>,
+    /// True if it has a rules file, and `lvs-apply --edit` works there.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub edits_copies: bool,
     /// `None` unless a tcpcheck with `--rules` reports it.
     #[serde(flatten)]
     pub compared: Option<ComparedState>,
