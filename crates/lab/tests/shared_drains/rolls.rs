@@ -61,7 +61,7 @@ fn killed_roll_lets_an_open_connection_finish_and_then_leaves_no_sysctl() {
 }
 
 #[test]
-fn open_connection_of_a_failed_roll_does_not_make_a_plain_drain_move_clients() {
+fn open_connection_of_a_failed_roll_does_not_make_weight_0_move_other_clients() {
     let network = Network::new();
     let listener = network.servers[0].0.on_net(|| TcpListener::bind("0.0.0.0:81").expect("a socket"));
     let _other = network.servers[2].0.spawn("lab server r3 81");
@@ -75,7 +75,10 @@ fn open_connection_of_a_failed_roll_does_not_make_a_plain_drain_move_clients() {
     let before = network.visit();
 
     assert_eq!(pair[0].host.run(&format!("{ROLL} false")).status, 1);
-    pair[0].confirmed("tcpcheck drain 10.0.0.2");
+    pause(41 * SECONDS);
+    assert_eq!(pair[0].host.read(TEMPLATE_SYSCTL), "2\n");
+    pair[0].host.ok("ipvsadm -e -t 10.0.0.100:80 -r 10.0.0.2 -g -w 0");
+    wait(SECONDS / 2, "the end of the sysctl", || pair[0].host.read(TEMPLATE_SYSCTL) == "0\n");
 
     assert!(pair[0].lists_first_server());
     for (old, new) in before.iter().zip(network.visit()) {

@@ -7,11 +7,11 @@ use super::demand::{Counters, IdleServer, UnhealthyServers};
 
 /// Reads the services in which the cached `table` has a weight of 0. Without any, it makes no system call.
 ///
-/// While a sticky server is down, it reads all persistent services, because other programs change them without notice.
+/// While a sticky server is out, it reads all persistent services, because other programs change them without notice.
 pub(super) fn read(client: &mut Client, table: &Table, unhealthy: &UnhealthyServers) -> Counters {
     let mut counters = Counters::default();
     for (key, service) in &table.services {
-        let is_at_risk = unhealthy.has_sticky_failure && service.service.persistence.is_some();
+        let is_at_risk = unhealthy.has_sticky_outage && service.service.persistence.is_some();
         if !is_at_risk && service.servers.values().all(|server| server.weight > 0) {
             continue;
         }

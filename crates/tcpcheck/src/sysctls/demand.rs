@@ -21,9 +21,9 @@ pub(crate) struct UnhealthyServers {
     pub suspected: BTreeSet<Entry>,
     /// Those that stay in the table because their own weight is 0, provided that no client depends on them.
     pub parked: BTreeSet<Entry>,
-    /// True if a server has failed or is parked in a persistent service.
-    pub has_sticky_failure: bool,
-    /// The services of this daemon. It is filled only during such a failure.
+    /// True if a server of a persistent service has failed, is parked or is rolled.
+    pub has_sticky_outage: bool,
+    /// The services of this daemon. It is filled only while there is such a server.
     pub own_services: BTreeSet<ServiceKey>,
     /// The sticky servers that a roll on any director may be updating. The command sets the sysctl only on its own host.
     pub rolled: BTreeSet<Entry>,

@@ -227,17 +227,17 @@ impl ResetSysctls {
 
     /// Returns when to read the counters again. The kernel reports no change of them.
     fn next_poll(&self, demand: &Demand, unhealthy: &UnhealthyServers, now: Time) -> Option<Time> {
-        let has_sticky_failure = unhealthy.has_sticky_failure;
+        let has_sticky_outage = unhealthy.has_sticky_outage;
         let is_prepared =
-            demand.expire_nodest_conn && (demand.expire_quiescent_template || !has_sticky_failure);
+            demand.expire_nodest_conn && (demand.expire_quiescent_template || !has_sticky_outage);
 
         if self.idle.is_empty() {
             None
         } else if (!is_prepared && now < self.arrivals_end)
-            || (has_sticky_failure && demand.spares_sticky_suspects)
+            || (has_sticky_outage && demand.spares_sticky_suspects)
         {
             Some(now + FAST_POLL_INTERVAL)
-        } else if has_sticky_failure || !unhealthy.parked.is_empty() {
+        } else if has_sticky_outage || !unhealthy.parked.is_empty() {
             Some(now + FAILURE_POLL_INTERVAL)
         } else {
             Some(now + POLL_INTERVAL)

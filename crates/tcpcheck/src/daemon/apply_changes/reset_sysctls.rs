@@ -31,13 +31,7 @@ impl Daemon {
             return Vec::new();
         }
 
-        let mut unhealthy = self.monitor.unhealthy_servers();
-        if self.args.share_drains {
-            for server in self.monitor.rolling_sticky_servers() {
-                unhealthy.rolled.extend(self.monitor.table_entries(server));
-            }
-        }
-
+        let unhealthy = self.monitor.unhealthy_servers(self.args.share_drains);
         let followup = table.update_sysctls(&unhealthy, now);
         self.monitor.spare_sticky_suspects(followup.spares_sticky_suspects);
         if followup.has_raised_weight && self.rules.is_some() {

@@ -138,10 +138,10 @@ impl Monitor {
         }
     }
 
-    /// Returns the servers on whose health the sysctls depend.
+    /// Returns the servers on which the sysctls depend. With `shares_drains`, that includes those of a roll.
     ///
     /// A sticky server with `inhibit_on_failure` does not count as failed, because that keyword asks that its clients stay.
-    pub(crate) fn unhealthy_servers(&self) -> UnhealthyServers {
+    pub(crate) fn unhealthy_servers(&self, shares_drains: bool) -> UnhealthyServers {
         let mut unhealthy = UnhealthyServers::default();
         if !self.resets_connections() && !self.parks_idle_servers() {
             return unhealthy;
@@ -158,19 +158,23 @@ impl Monitor {
                     }
                 } else if server.grace_period().is_parked() {
                     unhealthy.parked.extend(entries);
-                    unhealthy.has_sticky_failure |= is_sticky;
+                    unhealthy.has_sticky_outage |= is_sticky;
                 } else if is_sticky
                     && moves_clients
                     && !server.grace_period().has_run_out()
                     && !*config.inhibit_on_failure
                 {
                     unhealthy.failed.extend(entries);
-                    unhealthy.has_sticky_failure = true;
+                    unhealthy.has_sticky_outage = true;
                 }
             }
         }
 
-        if unhealthy.has_sticky_failure {
+        for server in self.rolling_sticky_servers().filter(|_| shares_drains) {
+            unhealthy.rolled.extend(self.table_entries(server));
+            unhealthy.has_sticky_outage = true;
+        }
+        if unhealthy.has_sticky_outage {
             unhealthy.own_services = self.all_keys().collect();
         }
         unhealthy

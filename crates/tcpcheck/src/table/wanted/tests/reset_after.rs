@@ -105,15 +105,15 @@ fn timer_runs_for_an_evacuated_or_sticky_server_but_not_in_a_roll() {
 #[test]
 fn sticky_server_leaves_early_if_its_clients_cannot_be_moved() {
     let mut director = after_failure(STICKY, reset_after(30));
-    let failed = director.monitor.unhealthy_servers().failed;
+    let failed = director.monitor.unhealthy_servers(false).failed;
     assert_eq!(failed.len(), 1);
 
     director.monitor.end_grace_periods(&failed, removal(true), director.now);
     assert_eq!(weights_after(&mut director, 1), REMOVED);
-    assert!(director.monitor.unhealthy_servers().failed.is_empty());
+    assert!(director.monitor.unhealthy_servers(false).failed.is_empty());
 
     let inhibited = after_failure(&format!("{STICKY}\ninhibit_on_failure"), reset_after(30));
-    assert!(inhibited.monitor.unhealthy_servers().failed.is_empty());
+    assert!(inhibited.monitor.unhealthy_servers(false).failed.is_empty());
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn server_with_its_own_weight_0_stays_listed_and_returns_once_its_clients_are_go
         director.play(refusal(), None);
         assert_eq!(weights_after(&mut director, 60), IDLE, "{lines}, {time:?}");
 
-        let parked = director.monitor.unhealthy_servers().parked;
+        let parked = director.monitor.unhealthy_servers(false).parked;
         for (flushes, absence) in [(true, 0), (false, 99)] {
             director.monitor.end_grace_periods(&parked, removal(flushes), director.now);
             director.write_changes();
