@@ -93,8 +93,14 @@ fn drain_on_the_backup_leaves_the_server_to_its_roll() {
         let [master, backup] = network.pair(&files);
         assert_eq!(master.host.run(&format!("{ROLL} false")).status, 1);
 
+        let stamps = || backup.host.sh("grep -o 'drain_stamps[^}]*' /run/lvs/tcpcheck-*.json").stdout;
+        let before = stamps();
         let output = backup.confirmed("tcpcheck drain 10.0.0.1");
         assert!(output.stderr.contains("still belongs to a roll"), "{output}");
+        assert!(
+            before.contains("10.0.0.1") && stamps() == before,
+            "a newer stamp could undo the master's drain"
+        );
 
         let output = master.host.run_for(&format!("{ROLL} true"), 60 * SECONDS);
         assert_eq!(output.status, 0, "{output}");

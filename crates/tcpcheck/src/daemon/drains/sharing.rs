@@ -99,6 +99,7 @@ impl Daemon {
             return drains;
         }
 
+        let mut rolled = Vec::new();
         if request.shared_effect == SharedEffect::Repeat {
             for &server in &request.servers {
                 let Some(latest) = own.shared_entry(server).max(directors.latest(server)) else { continue };
@@ -107,12 +108,18 @@ impl Daemon {
                     && (roll::is_running() || self.sees_all_clients(server, &sharing.cluster(clock::now())));
                 if !is_taken {
                     merge::keep_repeated(&mut drains, latest);
+                    rolled.extend(drains.shared_entry(server).filter(|entry| entry.state.is_rolled));
                 }
             }
         }
 
         let heard = |server| directors.latest(server);
         merge::stamp(&mut drains, own, &request.servers, heard, wall_milliseconds());
+
+        // A roll's entry keeps its stamp, so that it cannot win over a drain that is typed on the master at the same time.
+        for entry in rolled {
+            drains.set_shared_entry(entry);
+        }
         drains
     }
 
