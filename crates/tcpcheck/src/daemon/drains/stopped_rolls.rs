@@ -28,7 +28,9 @@ impl Daemon {
     pub(super) fn watch_rolls(&mut self, now: Time) -> bool {
         let Some(sharing) = &self.sharing else { return false };
         let servers: Vec<Drained> = self.monitor.rolling_sticky_servers().collect();
-        if servers.is_empty() {
+        // After a handover, the new master evacuates the server, and the sysctls of a killed roll are still here.
+        let drains = self.monitor.drains();
+        if servers.is_empty() && drains.of_rolls().is_disjoint(drains.evacuated()) {
             return false;
         }
         let cluster = sharing.cluster(now);
