@@ -92,9 +92,10 @@ impl Sysctls {
         self.enabled.contains(&sysctl.key())
     }
 
-    /// Turns on a sysctl that is off. The change is recorded first, in case this process is killed.
+    /// Turns on a sysctl that is off, or claims one that the daemon has borrowed. A daemon of another user cannot see
+    /// the roll's lock. The change is recorded first, in case this process is killed.
     pub(crate) fn enable(&mut self, sysctl: IpvsSysctl) -> Result<()> {
-        if sysctl.read()? == Some(0) {
+        if sysctl.read()? == Some(0) || sysctl.is_temporary() {
             self.enabled.insert(sysctl.key());
             self.save()?;
             loan::begin(sysctl)?.with_context(|| format!("cannot record the use of {sysctl}"))?;
