@@ -2,6 +2,7 @@
 
 use lvs_core::ipvs::table::{Protocol, ServiceKey, Table};
 use lvs_core::sys::netlink::ipvs::Client;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use super::demand::{Counters, IdleServer, UnhealthyServers};
 
@@ -9,6 +10,7 @@ use super::demand::{Counters, IdleServer, UnhealthyServers};
 ///
 /// While a sticky server is out, it reads all persistent services, because other programs change them without notice.
 pub(super) fn read(client: &mut Client, table: &Table, unhealthy: &UnhealthyServers) -> Counters {
+    let counts_packets = !unhealthy.parked.is_empty() && !IpvsSysctl::RunEstimation.is_off();
     let mut counters = Counters::default();
     for (key, service) in &table.services {
         let is_at_risk = unhealthy.has_sticky_outage && service.service.persistence.is_some();
@@ -27,7 +29,7 @@ pub(super) fn read(client: &mut Client, table: &Table, unhealthy: &UnhealthyServ
                     has_connections: found.active > 0 || found.inactive > 0,
                     has_open_connections: found.active > 0,
                     has_flows: !is_tcp && found.inactive > 0,
-                    packets: found.stats.packets_in,
+                    packets: counts_packets.then_some(found.stats.packets_in),
                     has_templates: found.persistent > 0,
                 });
             } else if service.servers.get(&found.endpoint).is_some_and(|cached| cached.weight == 0) {

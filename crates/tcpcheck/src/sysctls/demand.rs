@@ -21,6 +21,8 @@ pub(crate) struct UnhealthyServers {
     pub suspected: BTreeSet<Entry>,
     /// Those that stay in the table because their own weight is 0, provided that no client depends on them.
     pub parked: BTreeSet<Entry>,
+    /// The parked servers that must leave after the time of a restart, even without clients.
+    pub briefly_parked: BTreeSet<Entry>,
     /// True if a server of a persistent service has failed, is parked or is rolled.
     pub has_sticky_outage: bool,
     /// The services of this daemon. It is filled only while there is such a server.
@@ -48,8 +50,8 @@ pub(super) struct IdleServer {
     pub has_open_connections: bool,
     /// True if it may have UDP flows, which never choose a server again.
     pub has_flows: bool,
-    /// The number of packets that it has received.
-    pub packets: u64,
+    /// The number of packets that it has received, unless the kernel does not count them.
+    pub packets: Option<u64>,
     pub has_templates: bool,
 }
 
@@ -157,7 +159,7 @@ mod tests {
             has_connections: false,
             has_open_connections: false,
             has_flows: false,
-            packets: 0,
+            packets: None,
             has_templates: false,
         }
     }

@@ -188,7 +188,7 @@ impl ResetSysctls {
         let Demand { mut stranding, spares_sticky_suspects, .. } =
             self.borrow(&counters, unhealthy, removal, now);
         let template = self.template_sysctl();
-        stranding.append(&mut self.restart_times.observe(&counters.idle, &unhealthy.parked, template, now));
+        stranding.append(&mut self.restart_times.observe(&counters.idle, unhealthy, template, now));
 
         let ended = clock::now();
         self.earliest_update = ended + (ended.since(began) * BACKOFF_FACTOR).min(FAILURE_POLL_INTERVAL);

@@ -8,27 +8,27 @@ use std::time::Duration;
 
 use lvs_core::time::Time;
 
-use super::demand::{Entry, IdleServer, TemplateSysctl};
+use super::demand::{Entry, IdleServer, TemplateSysctl, UnhealthyServers};
 
 /// How long a parked server stays although it has clients.
 const RESTART_TIME: Duration = Duration::from_secs(30);
 
 /// For each parked server, when it was first seen, and how many packets it had received by the end of its time.
 #[derive(Default)]
-pub(super) struct RestartTimes(BTreeMap<Entry, (Time, u64)>);
+pub(super) struct RestartTimes(BTreeMap<Entry, (Time, Option<u64>)>);
 
 impl RestartTimes {
     /// Returns the servers that must leave the table.
     pub(super) fn observe(
         &mut self,
         idle: &[IdleServer],
-        parked: &BTreeSet<Entry>,
+        unhealthy: &UnhealthyServers,
         template: TemplateSysctl,
         now: Time,
     ) -> BTreeSet<Entry> {
         let before = std::mem::take(&mut self.0);
         let mut overdue = BTreeSet::new();
-        for server in idle.iter().filter(|server| parked.contains(&server.entry)) {
+        for server in idle.iter().filter(|server| unhealthy.parked.contains(&server.entry)) {
             let (since, packets) = before.get(&server.entry).copied().unwrap_or((now, server.packets));
             if now.since(since) <= RESTART_TIME {
                 self.0.insert(server.entry, (since, server.packets));
@@ -37,7 +37,9 @@ impl RestartTimes {
 
             // Sticky clients would keep the sysctl borrowed, which affects the other servers too.
             let needs_sysctl = server.has_templates && template != TemplateSysctl::KeptOn;
-            if needs_sysctl || server.packets > packets {
+            let is_in_use =
+                if server.packets.is_some() { server.packets > packets } else { server.has_connections };
+            if needs_sysctl || is_in_use || unhealthy.briefly_parked.contains(&server.entry) {
                 overdue.insert(server.entry);
             }
             self.0.insert(server.entry, (since, packets));
@@ -57,12 +59,21 @@ mod tests {
     #[test]
     fn server_leaves_after_the_time_of_a_restart_only_if_it_still_has_clients() {
         let entry = (ServiceKey::tcp([10, 0, 0, 100], 80), Endpoint::new([10, 0, 0, 1], 80));
-        for (last_packet_at, has_templates, template, expected) in [
-            (0, false, Switchable, None),
-            (30, false, Switchable, None),
-            (99, false, Switchable, Some(31)),
-            (0, true, Switchable, Some(31)),
-            (0, true, KeptOn, None),
+        let parked = UnhealthyServers { parked: [entry].into(), ..UnhealthyServers::default() };
+        let hashed = UnhealthyServers {
+            parked: [entry].into(),
+            briefly_parked: [entry].into(),
+            ..UnhealthyServers::default()
+        };
+
+        for (unhealthy, last_packet_at, has_templates, template, expected) in [
+            (&parked, Some(0), false, Switchable, None),
+            (&parked, Some(30), false, Switchable, None),
+            (&parked, Some(99), false, Switchable, Some(31)),
+            (&parked, None, false, Switchable, Some(31)),
+            (&parked, Some(0), true, Switchable, Some(31)),
+            (&parked, Some(0), true, KeptOn, None),
+            (&hashed, Some(0), false, Switchable, Some(31)),
         ] {
             let mut times = RestartTimes::default();
             let leaves_at = (0..100).find(|second: &u64| {
@@ -71,15 +82,15 @@ mod tests {
                     has_connections: true,
                     has_open_connections: false,
                     has_flows: false,
-                    packets: 7 + second.min(&last_packet_at),
+                    packets: last_packet_at.map(|last: u64| 7 + last.min(*second)),
                     has_templates,
                 };
                 let now = Time::ZERO + Duration::from_secs(*second);
-                !times.observe(&[server], &[entry].into(), template, now).is_empty()
+                !times.observe(&[server], unhealthy, template, now).is_empty()
             });
             assert_eq!(
                 leaves_at, expected,
-                "packets until {last_packet_at} s, {has_templates}, {template:?}"
+                "packets until {last_packet_at:?} s, {has_templates}, {template:?}"
             );
         }
     }

@@ -49,6 +49,13 @@ fn may_park(vs: &VirtualServer, server: &RealServer, options: &Options, drains: 
         && !drains.is_rolled(*server.endpoint)
 }
 
+/// Returns true if a parked server leaves after the time of a restart, and stays out until it is up.
+///
+/// Without `--reset-after`, only the master would remove it for its clients, and the directors would hash differently.
+fn parks_briefly(vs: &VirtualServer, options: &Options) -> bool {
+    options.reset_after.is_none() && matches!(vs.scheduler.as_str(), "sh" | "mh")
+}
+
 /// The grace periods that are running.
 #[derive(Default)]
 pub(in crate::monitor) struct ResetTimers {
@@ -80,10 +87,12 @@ impl ResetTimers {
 
         for rs in 0..service.config().real_servers.len() as u32 {
             let (config, server) = (&service.config().real_servers[rs as usize], service.server(rs));
+            let stays_out =
+                server.grace_period() == GracePeriod::Over && parks_briefly(service.config(), options);
             let facts = Facts {
                 health: *server.health(),
                 on_failure: OnFailure::of(config, service.config().persistence.is_some(), quiesces, drains),
-                may_park: may_park(service.config(), config, options, drains),
+                may_park: !stays_out && may_park(service.config(), config, options, drains),
             };
             let period = server.grace_period().next(facts, options.reset_after, self.now);
 
@@ -157,6 +166,9 @@ impl Monitor {
                         unhealthy.suspected.extend(entries);
                     }
                 } else if server.grace_period().is_parked() {
+                    if parks_briefly(service.config(), &self.options) {
+                        unhealthy.briefly_parked.extend(entries.clone());
+                    }
                     unhealthy.parked.extend(entries);
                     unhealthy.has_sticky_outage |= is_sticky;
                 } else if is_sticky
@@ -211,7 +223,7 @@ impl Monitor {
             }
 
             let mut period = GracePeriod::Over;
-            if may_park(vs, config, &self.options, &self.drains) {
+            if may_park(vs, config, &self.options, &self.drains) && !parks_briefly(vs, &self.options) {
                 let persistence =
                     Duration::from_secs(vs.persistence.map_or(0, |timeout| u64::from(*timeout)));
                 period = before.after_removal(removal, persistence, now);

@@ -138,6 +138,20 @@ fn server_with_its_own_weight_0_stays_listed_and_returns_once_its_clients_are_go
 }
 
 #[test]
+fn hashed_server_with_weight_0_does_not_return_without_the_option() {
+    let text = three_servers("lb_algo sh").replacen("weight 10", "weight 0", 1);
+    let options = Options { parks_idle_servers: true, reset_after: None, ..reset_after(0) };
+    let mut director = Director::start(&text, options, Mode::Alone);
+    director.play(refusal(), None);
+    assert_eq!(director.weights(), IDLE);
+
+    let overdue = director.monitor.unhealthy_servers(false).briefly_parked;
+    director.monitor.end_grace_periods(&overdue, removal(false), director.now);
+
+    assert_eq!(weights_after(&mut director, 200), REMOVED);
+}
+
+#[test]
 fn kept_server_stays() {
     let mut director = Director::start(&three_servers(""), reset_after(30), Mode::Alone);
     for other in [2, 3] {
