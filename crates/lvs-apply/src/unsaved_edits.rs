@@ -26,16 +26,15 @@ pub(crate) fn missing_from(rules: &[u8]) -> Vec<String> {
 
 /// Returns true if the installed rules file has no change for whose sake a reload would drop the edits.
 pub(crate) fn survive_reload() -> bool {
-    let Some(mut running) = running_table() else { return true };
-    let Some(in_file) = running.read_file(&System) else { return false };
-    running.follow_hosts(&in_file, &current_addresses(running.hosts()));
-    running.is_loaded(&in_file)
+    let Some(running) = running_table() else { return true };
+    running.read_file(&System).is_some_and(|in_file| running.is_loaded(&in_file))
 }
 
 fn current_addresses(hosts: &Hosts) -> Hosts {
     hosts.keys().filter_map(|name| Some((name.clone(), System.host(name)?))).collect()
 }
 
+/// Returns the running table with the addresses that a reload would give it.
 fn running_table() -> Option<RunningTable> {
     let socket = Store::read_existing().ok()??.socket;
     // This fails if the daemon is stopped, and the stored table is then the latest one.
@@ -43,6 +42,12 @@ fn running_table() -> Option<RunningTable> {
 
     let mut running = Store::read_existing().ok()??;
     running.detect_save(&System);
+
+    if !running.hosts().is_empty() {
+        if let Some(in_file) = running.read_file(&System) {
+            running.follow_hosts(&in_file, &current_addresses(running.hosts()));
+        }
+    }
     Some(running)
 }
 

@@ -1,19 +1,21 @@
 //! Finds the services and servers whose host names have new addresses. No I/O.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
 use lvs_core::addr::Endpoint;
-use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_core::ipvs::table::{Server, ServiceKey, Table};
 
 /// The address of each host name of a rules file.
 pub type Hosts = BTreeMap<String, Ipv4Addr>;
 
-/// The new keys of a table's entries, by their old keys.
+/// The entries of a table that a new address concerns.
 #[derive(Default)]
 pub(super) struct Moves {
+    /// The new keys of the services, by their old keys.
     services: BTreeMap<ServiceKey, ServiceKey>,
-    servers: BTreeMap<ServiceKey, BTreeMap<Endpoint, Endpoint>>,
+    /// The old and new addresses of the servers, each with the new key of its service.
+    servers: BTreeSet<(ServiceKey, Endpoint)>,
 }
 
 impl Moves {
@@ -40,23 +42,37 @@ impl Moves {
             let Some(listed) = in_file.services.get(&new_key) else { continue };
             for server in entry.servers.keys() {
                 if let Some(to) = moved(*server, &changes, |server| listed.servers.contains_key(&server)) {
-                    moves.servers.entry(*key).or_default().insert(*server, to);
+                    moves.servers.extend([(new_key, *server), (new_key, to)]);
                 }
             }
         }
         moves
     }
 
-    /// Returns `table` with the new keys.
-    pub(super) fn apply(&self, mut table: Table) -> Table {
-        for (key, servers) in &self.servers {
-            if let Some(entry) = table.services.get_mut(key) {
-                rename(&mut entry.servers, servers);
+    /// Updates the `running` table and the `saved` one.
+    ///
+    /// A service moves with its edits. Those of a server belong to its address, because another one is another machine.
+    pub(super) fn apply(&self, running: &mut Table, saved: &mut Table, in_file: &Table) {
+        rename(&mut running.services, &self.services);
+        rename(&mut saved.services, &self.services);
+
+        for (key, endpoint) in &self.servers {
+            let get = |table: &Table| table.services.get(key)?.servers.get(endpoint).copied();
+            let (new, is_edited) = (get(in_file), get(running) != get(saved));
+            if new.is_none() || !is_edited {
+                set_server(running, key, *endpoint, new);
             }
+            set_server(saved, key, *endpoint, new);
         }
-        rename(&mut table.services, &self.services);
-        table
     }
+}
+
+fn set_server(table: &mut Table, key: &ServiceKey, endpoint: Endpoint, server: Option<Server>) {
+    let Some(entry) = table.services.get_mut(key) else { return };
+    match server {
+        Some(server) => entry.servers.insert(endpoint, server),
+        None => entry.servers.remove(&endpoint),
+    };
 }
 
 /// Returns the new place of `endpoint`, if the file has that.

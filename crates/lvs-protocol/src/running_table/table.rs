@@ -202,7 +202,8 @@ impl RunningTable {
         &self.hosts
     }
 
-    /// Moves each entry whose host name has a new address in `hosts`, with its unsaved edits. `in_file` has those addresses.
+    /// Moves each entry whose host name has a new address in `hosts`. Only the edits of a server that leaves are lost.
+    /// `in_file` has those addresses.
     ///
     /// Call it before [`Self::merge`], which would take a new address for a change of the file.
     pub fn follow_hosts(&mut self, in_file: &Table, hosts: &Hosts) {
@@ -211,9 +212,10 @@ impl RunningTable {
         }
 
         self.undo_clear();
-        let saved = parse_rules(&self.saved);
+        let (mut table, mut saved) = (self.table(), parse_rules(&self.saved));
         let moves = Moves::find((&saved, &self.hosts), (in_file, hosts));
-        (self.rules, self.saved) = (rule_text(&moves.apply(self.table())), rule_text(&moves.apply(saved)));
+        moves.apply(&mut table, &mut saved, in_file);
+        (self.rules, self.saved) = (rule_text(&table), rule_text(&saved));
         self.hosts.clone_from(hosts);
     }
 

@@ -81,7 +81,7 @@ fn file_that_still_has_a_deleted_service_is_no_save() {
 }
 
 #[test]
-fn edits_follow_the_new_addresses_of_host_names() {
+fn new_address_of_a_name_ends_only_the_edits_of_the_old_one() {
     let hosts = |lasts: [u8; 3]| -> Hosts {
         ["vip", "web1", "web2"]
             .map(str::to_owned)
@@ -94,10 +94,10 @@ fn edits_follow_the_new_addresses_of_host_names() {
 
     for (edited, new, file, expected) in [
         (first_at_0(&[1, 2]), [100, 1, 3], rules(&[1, 3]), first_at_0(&[1, 3])),
-        (first_at_0(&[1, 2]), [100, 3, 2], rules(&[2, 3]), first_at_0(&[3, 2])),
-        (first_at_0(&[1, 2]), [100, 2, 1], rules(&[1, 2]), first_at_0(&[2, 1])),
+        (first_at_0(&[1, 2]), [100, 3, 2], rules(&[2, 3]), rules(&[2, 3])),
+        (first_at_0(&[1, 2]), [100, 2, 1], rules(&[1, 2]), first_at_0(&[1, 2])),
         (first_at_0(&[3, 1, 2]), [100, 1, 3], rules(&[1, 3]), first_at_0(&[3, 1])),
-        (rules(&[1]), [100, 1, 3], rules(&[1, 3]), rules(&[1])),
+        (rules(&[1]), [100, 1, 3], rules(&[1, 3]), rules(&[1, 3])),
         (rules(&[1, 2, 4]), [101, 1, 3], on_101(rules(&[1, 3])), on_101(rules(&[1, 3, 4]))),
     ] {
         let empty = RunningTable::new("rules".into(), true);
