@@ -110,13 +110,28 @@ fn killed_roll_does_not_keep_the_sysctls_of_a_later_fault() {
     roll.wait_for_line("updating", 20 * SECONDS);
     roll.kill();
     finish_update(host, 0);
-    host.ok("tcpcheck resume 10.0.0.1");
     host.ok("sysctl -w net.ipv4.vs.expire_nodest_conn=0 net.ipv4.vs.expire_quiescent_template=0");
+    host.ok("tcpcheck drain 10.0.0.1");
+    host.ok("tcpcheck resume 10.0.0.1");
 
     let _open = fail_server_with_clients(&site);
     site.servers[0].0.ok("rm /run/broken");
 
     wait(30 * SECONDS, "the admin's values", || sysctls(host) == "0\n0\n");
+}
+
+#[test]
+fn resume_ends_the_sysctls_of_a_killed_roll() {
+    let site = Site::new(STICKY);
+    let roll = site.director.spawn(ROLL);
+    roll.wait_for_line("updating", 20 * SECONDS);
+    roll.kill();
+    finish_update(&site.director, 0);
+    assert_eq!(sysctls(&site.director), "2\n2\n");
+
+    site.director.ok("tcpcheck resume 10.0.0.1");
+
+    assert_eq!(sysctls(&site.director), "0\n0\n");
 }
 
 #[test]

@@ -5,6 +5,7 @@ use lvs_core::sys::clock;
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
+use super::stopped_rolls;
 use crate::control::drain_request::DrainRequest;
 use crate::daemon::Daemon;
 use crate::drain::drain_list::DrainList;
@@ -45,6 +46,13 @@ impl Daemon {
         for server in servers {
             self.monitor.replace_manual_edits(*server);
         }
+
+        let resumes_last_rolled = drains.of_rolls().is_empty()
+            && self.monitor.drains().of_rolls().iter().any(|server| !drains.covers(*server));
+        if resumes_last_rolled {
+            stopped_rolls::restore_sysctls();
+        }
+
         self.monitor.set_drains(drains, now);
         self.adopt_edits_before_write(None, now);
         self.apply_changes(now);

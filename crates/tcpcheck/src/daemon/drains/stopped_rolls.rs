@@ -12,7 +12,7 @@ use crate::control::roll_state::roll_state;
 use crate::daemon::Daemon;
 use crate::drain::evacuation::Visibility;
 use crate::scale_out::by_vip::LocalVips;
-use crate::sysctls::roll::{self, Sysctls};
+use crate::sysctls::roll;
 
 impl Daemon {
     /// Makes the event loop call [`Self::watch_rolls`], if that has something to watch.
@@ -52,11 +52,7 @@ impl Daemon {
             return true;
         }
 
-        if !roll::may_be_running() {
-            if let Err(e) = Sysctls::lock().and_then(|sysctls| sysctls.restore()) {
-                log::warn!("cannot restore the sysctls of a killed roll: {e:#}; repeat it");
-            }
-        }
+        restore_sysctls();
         false
     }
 
@@ -93,5 +89,12 @@ impl Daemon {
         self.apply_drains(drains, servers, now);
         self.save_state(now);
         self.send_drains();
+    }
+}
+
+/// Restores the sysctls of a killed roll, if there is one.
+pub(super) fn restore_sysctls() {
+    if let Err(e) = roll::restore_killed_roll() {
+        log::warn!("cannot restore the sysctls of a killed roll: {e:#}; repeat it");
     }
 }
