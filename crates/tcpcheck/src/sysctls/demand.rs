@@ -99,7 +99,9 @@ pub(super) fn decide(
     let expire_nodest_conn = has_orphans || counters.idle.iter().any(|server| server.has_connections);
 
     let (mut must_move, mut stranding) = (BTreeSet::new(), BTreeSet::new());
-    let (mut must_stay, mut has_diverted_suspect) = (counters.has_foreign_templates, false);
+    // A roll turns the sysctl on beside such a service too.
+    let mut must_stay = counters.has_foreign_templates && unhealthy.rolled.is_empty();
+    let mut has_diverted_suspect = false;
     for server in &counters.idle {
         let is_parked = unhealthy.parked.contains(&server.entry);
         if is_parked && removal_frees_clients(server, template, removal) {
@@ -184,6 +186,9 @@ mod tests {
         let expected = Demand { stranding: [entry(FAILED)].into(), ..Demand::default() };
         assert_eq!(decide(&counters, &unhealthy, false, Switchable, FLUSHES), expected);
         assert!(decide(&counters, &unhealthy, false, KeptOn, FLUSHES).stranding.is_empty());
+
+        let in_roll = UnhealthyServers { rolled: [entry(FAILED)].into(), ..UnhealthyServers::default() };
+        assert!(decide(&counters, &in_roll, false, Switchable, FLUSHES).expire_quiescent_template);
     }
 
     #[test]
