@@ -48,8 +48,8 @@ pub(super) enum Gap {
     #[error("director {0} did not confirm: its messages have stopped arriving; see 'vrrpd status' there")]
     Overdue(IpAddr),
     #[error(
-        "director {0} did not confirm {1}, although it responds; it adopts no drain of a service's last server \
-         or quorum; repeat the command there"
+        "director {0} did not confirm {1}, although it responds; it may not receive UDP port 8848, and it adopts no \
+         drain of a service's last server or quorum; repeat the command there"
     )]
     NotAdopted(IpAddr, Drained),
 }
