@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
 use lvs_core::addr::Endpoint;
-use lvs_core::ipvs::table::{Server, ServiceKey, Table};
+use lvs_core::ipvs::table::{Server, ServiceEntry, ServiceKey, Table};
 
 /// The address of each host name of a rules file.
 pub type Hosts = BTreeMap<String, Ipv4Addr>;
@@ -53,8 +53,8 @@ impl Moves {
     ///
     /// A service moves with its edits. Those of a server belong to its address, because another one is another machine.
     pub(super) fn apply(&self, running: &mut Table, saved: &mut Table, in_file: &Table) {
-        rename(&mut running.services, &self.services);
-        rename(&mut saved.services, &self.services);
+        rename(running, &self.services);
+        rename(saved, &self.services);
 
         for (key, endpoint) in &self.servers {
             let get = |table: &Table| table.services.get(key)?.servers.get(endpoint).copied();
@@ -95,13 +95,17 @@ fn moved(
     None
 }
 
-/// Two entries may swap their keys. An entry that an admin has added at the new key stays.
-fn rename<K: Ord + Copy, V>(entries: &mut BTreeMap<K, V>, keys: &BTreeMap<K, K>) {
+/// Two services may swap their keys. A service that an admin has added at the new key stays, and gains the servers.
+fn rename(table: &mut Table, keys: &BTreeMap<ServiceKey, ServiceKey>) {
     let mut taken = Vec::new();
     for (old, new) in keys {
-        taken.extend(entries.remove(old).map(|value| (*new, value)));
+        taken.extend(table.services.remove(old).map(|entry| (*new, entry)));
     }
-    for (key, value) in taken {
-        entries.entry(key).or_insert(value);
+
+    for (key, moved) in taken {
+        let entry = table.services.entry(key).or_insert_with(|| ServiceEntry::new(moved.service));
+        for (endpoint, server) in moved.servers {
+            entry.servers.entry(endpoint).or_insert(server);
+        }
     }
 }

@@ -99,6 +99,7 @@ fn new_address_of_a_name_ends_only_the_edits_of_the_old_one() {
         (first_at_0(&[3, 1, 2]), [100, 1, 3], rules(&[1, 3]), first_at_0(&[3, 1])),
         (rules(&[1]), [100, 1, 3], rules(&[1, 3]), rules(&[1, 3])),
         (rules(&[1, 2, 4]), [101, 1, 3], on_101(rules(&[1, 3])), on_101(rules(&[1, 3, 4]))),
+        (rules(&[1, 2]) + &on_101(rules(&[2])), [101, 1, 2], on_101(rules(&[1, 2])), on_101(rules(&[1, 2]))),
     ] {
         let empty = RunningTable::new("rules".into(), true);
         let mut running = RunningTable { saved: rules(&[1, 2]), hosts: hosts([100, 1, 2]), ..empty };
