@@ -243,8 +243,12 @@ impl Runbook {
         // During a drain, `sh` gets its fallback flag, and weights that keep the other servers' clients in place.
         let is_adjusted =
             wanted.service.scheduler == "sh" && (is_halted || wanted.servers.keys().any(is_drained));
+        // A failed server whose own weight is 0 stays listed, which needs that flag too.
+        let is_parked = |(e, s): (&Endpoint, &Server)| {
+            s.weight == 0 && self.fails(key, e) && found.servers.contains_key(e)
+        };
         let mut options = [wanted.service.clone(), found.service.clone()];
-        if is_adjusted {
+        if is_adjusted || wanted.servers.iter().any(is_parked) {
             options[0].enable_fallback();
             options[1].enable_fallback();
         }
@@ -256,6 +260,7 @@ impl Runbook {
                 _ if is_unknown => true,
                 None => self.fails(key, endpoint) || (is_halted && is_drained(endpoint)),
                 Some(found) if is_drained(endpoint) => found.weight == 0,
+                Some(found) if is_parked((endpoint, server)) => found.weight == 0,
                 // The last server stays.
                 Some(found) if self.fails(key, endpoint) => !has_working_server && found.weight > 0,
                 Some(found) if is_adjusted => (found.weight == 0) == (server.weight == 0),
