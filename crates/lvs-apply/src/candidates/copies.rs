@@ -180,7 +180,12 @@ impl Candidates {
 
     /// Records that the installed files now come from these copies, so that a correction of a copy undoes nobody's work.
     pub(crate) fn record_installation(&self) {
-        for Candidate { new, copy, is_edit, kept_source, .. } in &self.files {
+        for Candidate { target, new, copy, is_edit, kept_source, .. } in &self.files {
+            // An undo that has failed halfway has restored one of the files.
+            if file::read(target).ok().as_ref() != Some(new) {
+                continue;
+            }
+
             for path in iter::once(copy).chain(kept_source) {
                 // After a failure, the copy counts as outdated, which is safe.
                 _ = Provenance::new(Some(new), *is_edit).write(path);
