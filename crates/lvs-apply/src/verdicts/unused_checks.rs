@@ -1,4 +1,4 @@
-//! Refuses a change after which a `--check` would select no service.
+//! Refuses a change after which a `--check`, or a setting for one service, would select no service.
 
 use lvs_protocol::tcpcheck::UnusedCheck;
 

@@ -56,10 +56,10 @@ pub(super) struct Comparison<T> {
 pub struct ChangedOption {
     /// Its long name.
     pub name: String,
-    /// The running value.
-    pub old: String,
-    /// The value in the file.
-    pub new: String,
+    /// The running values. A flag has `true` or `false`.
+    pub old: Vec<String>,
+    /// The values in the file.
+    pub new: Vec<String>,
 }
 
 /// The result of reading the options again.
@@ -178,7 +178,7 @@ impl RunningOptions {
 
         let mut changed = Vec::new();
         for name in old.changed(&new) {
-            changed.push(ChangedOption { old: old.value_of(&name), new: new.value_of(&name), name });
+            changed.push(ChangedOption { old: old.values_of(&name), new: new.values_of(&name), name });
         }
         Ok(Comparison { changed, old: old.options, new: new.options, needing_restart, findings })
     }

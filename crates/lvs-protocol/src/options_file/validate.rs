@@ -108,18 +108,12 @@ impl<T: DaemonOptions> Accepted<T> {
         names.iter().map(|name| format!("--{name}")).collect()
     }
 
-    /// Returns the value of the option with the long name `name`, as it was written. A flag is `on` or `off`.
-    pub(super) fn value_of(&self, name: &str) -> String {
+    /// Returns the values of the option with the long name `name`, as they were written.
+    pub(super) fn values_of(&self, name: &str) -> Vec<String> {
         let parser = Self::parser();
         let option = parser.get_arguments().find(|option| option.get_long() == Some(name));
         let values = option.and_then(|option| self.matches.get_raw(option.get_id().as_str()));
-        let Some(values) = values else { return "unset".to_owned() };
-
-        match Vec::from_iter(values.map(|value| value.to_string_lossy())).join(",").as_str() {
-            "true" => "on".to_owned(),
-            "false" => "off".to_owned(),
-            text => text.to_owned(),
-        }
+        values.into_iter().flatten().map(|value| value.to_string_lossy().into_owned()).collect()
     }
 
     /// Returns the long names of the options that differ in `new`.

@@ -40,7 +40,7 @@ pub struct Status {
     /// Why each MISC_CHECK program that is not run at all was rejected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub disabled_checks: Vec<String>,
-    /// The `--check` options that select no service.
+    /// The checks and settings that select no service.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unused_checks: Vec<UnusedCheck>,
     /// The notify scripts that have failed.
@@ -48,9 +48,12 @@ pub struct Status {
     pub notify: NotifyStatus,
 }
 
-/// A `--check` option that selects no service of the table.
+/// A `--check`, or another option with the prefix `SERVICE=`, that selects no service of the table.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnusedCheck {
+    /// The option, such as `--timeout`, unless it is `--check`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub option: Option<String>,
     /// The option's value.
     pub check: String,
     /// A value that sends the same request to the servers of a similar service, if the table has one.
@@ -60,11 +63,16 @@ pub struct UnusedCheck {
 impl UnusedCheck {
     /// Returns what is wrong.
     pub fn cause(&self) -> String {
-        format!("--check {}: the table has no service that it selects, so it is unused", self.check)
+        let option = self.option.as_deref().unwrap_or("--check");
+        format!("{option} {}: the table has no service that it selects, so it is unused", self.check)
     }
 
     /// Returns how the option can be put to use.
     pub fn remedy(&self) -> String {
+        if let Some(option) = &self.option {
+            return format!("add that service, or correct or remove this {option}");
+        }
+
         let example = self.suggestion.as_deref().unwrap_or("VIP:PORT=TARGET");
         format!("add that service, or name another one: --check {example}")
     }

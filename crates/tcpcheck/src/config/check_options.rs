@@ -9,12 +9,13 @@ use lvs_core::conf::model::{Check, CheckKind, Probe, RealServer, Status};
 use lvs_core::conf::{At, Config, Diag, Parsed, Severity};
 use lvs_core::desired;
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
-use lvs_core::time::parse_duration;
 use lvs_protocol::options_file::Problem;
 use lvs_protocol::tcpcheck::UnusedCheck;
 
-use super::options::{Via, duration_option};
+use super::options::{Via, seconds};
+use super::per_service::{Arguments, PerService, Scoped, positive_duration};
 use super::service_check::{ServiceCheck, is_host_name};
+use super::stored_checks::StoredChecks;
 use crate::checks::http::mask_option;
 
 const DEFAULT_INTERVAL: Duration = Duration::from_secs(6);
@@ -23,47 +24,45 @@ const DEFAULT_RETRIES: u32 = 2;
 const DEFAULT_STATUSES: &str = "200-299";
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// The options that decide what each check sends, where and when. The state file stores them under these names.
+/// The code of the warning about a check or setting for a service that does not exist.
+pub(crate) const UNUSED_OPTION: &str = "check-without-service";
+
+/// The options that decide what each check sends, where and when.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args, serde::Serialize, serde::Deserialize)]
-#[serde(default)]
+#[serde(from = "StoredChecks", into = "StoredChecks")]
 pub(crate) struct CheckOptions {
     /// With --rules: check each server of a service (VIP:PORT or fwmark:N) with this request, such as
     /// VIP:443=https://NAME/healthz or VIP:3306=http://:9200/. Without SERVICE, the target's VIP and port select it
     /// (repeatable) [default: a TCP connection]
     #[arg(long = "check", value_name = "[SERVICE=]TARGET")]
-    #[serde(flatten, with = "stored_targets")]
-    targets: Vec<String>,
+    pub(super) targets: Vec<String>,
     /// The Host header and TLS server name of each --check that names no site
     #[arg(long = "check-host", value_name = "NAME", requires = "targets", value_parser = host_name)]
     #[arg(hide_short_help = true)]
-    host: Option<String>,
+    pub(super) host: Option<String>,
     /// The HTTP statuses that pass a --check, such as 200-399,401 [default: 200-299]
-    #[arg(long = "check-status", value_name = "LIST", requires = "targets", value_parser = status_list)]
-    #[serde(skip_serializing_if = "Option::is_none")]
-    statuses: Option<String>,
+    #[arg(long = "check-status", value_name = "[SERVICE=]LIST", requires = "targets", value_parser = status_list)]
+    pub(super) statuses: Vec<Scoped<String>>,
     /// With --rules: the time between two checks of a server [default: 6s]
-    #[arg(long, value_name = "TIME", value_parser = positive_duration)]
-    interval: Option<Duration>,
+    #[arg(long, value_name = "[SERVICE=]TIME", value_parser = positive_duration)]
+    pub(super) interval: Vec<Scoped<Duration>>,
     /// With --rules: the timeout of each attempt [default: 3s]
-    #[arg(long, value_name = "TIME", value_parser = positive_duration)]
-    timeout: Option<Duration>,
+    #[arg(long, value_name = "[SERVICE=]TIME", value_parser = positive_duration)]
+    pub(super) timeout: Vec<Scoped<Duration>>,
     /// With --rules: the retries, a second apart, before a server is down [default: 2]
-    #[arg(long, value_name = "N")]
-    retries: Option<u32>,
+    #[arg(long, value_name = "[SERVICE=]N", value_parser = retries)]
+    pub(super) retries: Vec<Scoped<u32>>,
     /// Check a real server at its own address (rip), or also verify that it accepts the VIP (vip)
     #[arg(long, value_enum, default_value_t = Via::Rip)]
     pub via: Via,
     /// With --rules: give a failed server weight 0 instead of removing it, so that it keeps its connections
     /// (TCP services without persistence)
     #[arg(long, hide_short_help = true)]
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub quiescent: bool,
 }
 
-fn positive_duration(text: &str) -> anyhow::Result<Duration> {
-    let duration = parse_duration(text).map_err(anyhow::Error::msg)?;
-    ensure!(!duration.is_zero(), "it must be more than 0");
-    Ok(duration)
+pub(super) fn retries(text: &str) -> anyhow::Result<Scoped<u32>> {
+    Scoped::parse(text, |count| Ok(count.parse()?))
 }
 
 fn host_name(text: &str) -> anyhow::Result<String> {
@@ -71,8 +70,8 @@ fn host_name(text: &str) -> anyhow::Result<String> {
     Ok(text.to_owned())
 }
 
-fn status_list(text: &str) -> anyhow::Result<String> {
-    parse_statuses(text).map(|_| text.to_owned())
+pub(super) fn status_list(text: &str) -> anyhow::Result<Scoped<String>> {
+    Scoped::parse(text, |list| parse_statuses(list).map(|_| list.to_owned()))
 }
 
 /// Parses a list of HTTP statuses and ranges, such as `200-399,401`.
@@ -104,38 +103,48 @@ fn normalize_statuses(list: &str) -> String {
     merged.iter().map(|range| format!("{}-{}", range.from, range.to)).collect::<Vec<_>>().join(",")
 }
 
-/// Stores the values of `--check` that name their service under a key of their own. Earlier releases ignore that key,
-/// whereas their `explain` would fail on such a value in `targets`.
-mod stored_targets {
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-    use crate::config::service_check::split_off_service;
-
-    #[derive(Default, Serialize, Deserialize)]
-    #[serde(default)]
-    struct Stored {
-        targets: Vec<String>,
-        #[serde(skip_serializing_if = "Vec::is_empty")]
-        service_targets: Vec<String>,
+/// Makes an HTTP or HTTPS request accept the statuses of `--check-status`, if there are any.
+fn with_statuses(mut check: ServiceCheck, list: Option<String>) -> anyhow::Result<ServiceCheck> {
+    if let (Some(http), Some(list)) = (check.http_mut(), list) {
+        for url in &mut http.urls {
+            url.status = parse_statuses(&list)?;
+        }
     }
-
-    pub(super) fn serialize<S: Serializer>(values: &[String], serializer: S) -> Result<S::Ok, S::Error> {
-        let (targets, service_targets) =
-            values.iter().cloned().partition(|text| split_off_service(text).is_none());
-        Stored { targets, service_targets }.serialize(serializer)
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
-        let Stored { targets, service_targets } = Stored::deserialize(deserializer)?;
-        Ok([targets, service_targets].concat())
-    }
+    Ok(check)
 }
 
 /// Returns an unused check without the values of its query.
 pub(crate) fn masked(unused: &UnusedCheck) -> UnusedCheck {
     UnusedCheck {
+        option: unused.option.clone(),
         check: mask_option(&unused.check),
         suggestion: unused.suggestion.as_deref().map(mask_option),
+    }
+}
+
+/// When the servers of one service are checked.
+#[derive(Clone, Copy)]
+struct Timing {
+    interval: Duration,
+    timeout: Duration,
+    retries: u32,
+}
+
+impl Timing {
+    fn check(self, kind: CheckKind, to: Endpoint) -> Check {
+        let (interval, timeout) = (At::assumed(self.interval), At::assumed(self.timeout));
+        let (connect_to, mark) = (At::assumed(to), At::default());
+        Check {
+            place: At::default(),
+            kind,
+            probe: Probe { connect_to, bind_addr: None, bind_port: None, bind_if: None, mark, timeout },
+            retry: At::assumed(self.retries),
+            retry_delay: At::assumed(RETRY_DELAY),
+            interval,
+            warmup: interval,
+            alpha: At::default(),
+            log_all_failures: At::default(),
+        }
     }
 }
 
@@ -158,11 +167,12 @@ impl CheckOptions {
         }
         // Each virtual server of a table has exactly one service.
         let keys = desired::keys(config).concat();
+        let statuses = PerService::new(&self.statuses);
         let mut targets = vec![Vec::new(); keys.len()];
         for text in &self.targets {
             let target = self.target(text)?;
             for index in target.select(&keys) {
-                targets[index].push(target.clone());
+                targets[index].push(with_statuses(target.clone(), statuses.get(&[keys[index]]))?);
                 let subject = format!("{} ", keys[index]);
                 findings.retain(|found| found.code != "no-checker" || !found.message.starts_with(&subject));
             }
@@ -170,13 +180,30 @@ impl CheckOptions {
         for CheckWarning { code, message, .. } in self.warnings(config) {
             findings.push(Diag::new(Severity::Warning, code, None, message));
         }
-        for (service, targets) in config.virtual_servers.iter_mut().zip(targets) {
-            service.delay_loop.value = self.interval.unwrap_or(DEFAULT_INTERVAL);
+
+        let (interval, timeout) = (PerService::new(&self.interval), PerService::new(&self.timeout));
+        let retries = PerService::new(&self.retries);
+        for ((service, targets), key) in config.virtual_servers.iter_mut().zip(targets).zip(keys) {
+            let timing = Timing {
+                interval: interval.get(&[key]).unwrap_or(DEFAULT_INTERVAL),
+                timeout: timeout.get(&[key]).unwrap_or(DEFAULT_TIMEOUT),
+                retries: retries.get(&[key]).unwrap_or(DEFAULT_RETRIES),
+            };
+            service.delay_loop.value = timing.interval;
             for server in &mut service.real_servers {
-                server.checks = self.checks(server, &targets);
+                server.checks = self.checks(server, &targets, timing);
             }
         }
         Ok(())
+    }
+
+    /// Returns the arguments of the options that have one value for each service.
+    pub(crate) fn per_service(&self) -> Arguments<'_> {
+        Arguments::default()
+            .with("--check-status", &self.statuses)
+            .with("--interval", &self.interval)
+            .with("--timeout", &self.timeout)
+            .with("--retries", &self.retries)
     }
 
     fn defines_checks(&self) -> bool {
@@ -218,7 +245,7 @@ impl CheckOptions {
         let mut warnings = Vec::new();
         for unused in self.unused(&keys) {
             let message = masked(&unused).to_string();
-            warnings.push(CheckWarning { code: "check-without-service", value: unused.check, message });
+            warnings.push(CheckWarning { code: UNUSED_OPTION, value: unused.check, message });
         }
         for text in &self.targets {
             let Ok(check) = ServiceCheck::parse(text) else { continue };
@@ -241,14 +268,17 @@ impl CheckOptions {
     /// Returns these options as [`Options::compared`](super::options::Options::compared) does, which also covers `--via`.
     pub(crate) fn compared(&self) -> Vec<String> {
         let Self { targets, host, statuses, interval, timeout, retries, via: _, quiescent: _ } = self;
-        let mut words = vec![
-            duration_option("--interval", interval.unwrap_or(DEFAULT_INTERVAL)),
-            duration_option("--timeout", timeout.unwrap_or(DEFAULT_TIMEOUT)),
-            format!("--retries={}", retries.unwrap_or(DEFAULT_RETRIES)),
-        ];
+        let mut statuses = PerService::new(statuses);
+        statuses.general.take_if(|list| normalize_statuses(list) == DEFAULT_STATUSES);
+
+        let mut words = [
+            PerService::new(interval).or(DEFAULT_INTERVAL).compared("--interval", seconds),
+            PerService::new(timeout).or(DEFAULT_TIMEOUT).compared("--timeout", seconds),
+            PerService::new(retries).or(DEFAULT_RETRIES).compared("--retries", u32::to_string),
+            statuses.compared("--check-status", |list| normalize_statuses(list)),
+        ]
+        .concat();
         words.extend(host.iter().map(|host| format!("--check-host={}", host.to_ascii_lowercase())));
-        let statuses = statuses.as_deref().map(normalize_statuses).filter(|list| list != DEFAULT_STATUSES);
-        words.extend(statuses.map(|list| format!("--check-status={list}")));
         for text in targets {
             let check = ServiceCheck::parse(text).map_or(text.clone(), |check| check.normalized());
             words.push(format!("--check={check}"));
@@ -270,61 +300,39 @@ impl CheckOptions {
         // The option was probably meant for a service that has no other.
         let (with_check, without): (Vec<_>, Vec<_>) = keys.iter().partition(|key| checked.contains(*key));
         let describe = |(check, parsed): (String, ServiceCheck)| UnusedCheck {
+            option: None,
             check,
             suggestion: parsed.suggestion(&without).or_else(|| parsed.suggestion(&with_check)),
         };
         unused.into_iter().map(describe).collect()
     }
 
-    /// Parses a value of `--check`, and applies `--check-host` and `--check-status` to it.
+    /// Parses a value of `--check`, and applies `--check-host` to it.
     fn target(&self, text: &str) -> anyhow::Result<ServiceCheck> {
         let mut check = ServiceCheck::parse(text)?;
         let host = self.host.as_ref().filter(|_| !check.names_site());
-        let Some(http) = check.http_mut() else { return Ok(check) };
-        if let Some(host) = host {
+        if let (Some(http), Some(host)) = (check.http_mut(), host) {
             http.virtualhost = Some(At::assumed(host.clone()));
-        }
-        if let Some(list) = &self.statuses {
-            for url in &mut http.urls {
-                url.status = parse_statuses(list)?;
-            }
         }
         Ok(check)
     }
 
     /// Returns the checks of a server, which so far has the default TCP check or none.
-    fn checks(&self, server: &RealServer, targets: &[ServiceCheck]) -> Vec<Check> {
+    fn checks(&self, server: &RealServer, targets: &[ServiceCheck], timing: Timing) -> Vec<Check> {
         let mut checks = Vec::with_capacity(1);
         // A ping or a datagram does not test a TCP port, and only the TCP check can test the VIP.
         let needs_tcp =
             self.via == Via::Vip || targets.iter().all(|target| target.protocol() != Some(Protocol::Tcp));
         if needs_tcp && !server.checks.is_empty() {
-            checks.push(self.check(CheckKind::Tcp, *server.endpoint));
+            checks.push(timing.check(CheckKind::Tcp, *server.endpoint));
         }
         for requested in targets {
-            let check = self.check(requested.target.kind.clone(), requested.destination(*server.endpoint));
+            let check = timing.check(requested.target.kind.clone(), requested.destination(*server.endpoint));
             if !checks.contains(&check) {
                 checks.push(check);
             }
         }
         checks
-    }
-
-    fn check(&self, kind: CheckKind, to: Endpoint) -> Check {
-        let interval = At::assumed(self.interval.unwrap_or(DEFAULT_INTERVAL));
-        let timeout = At::assumed(self.timeout.unwrap_or(DEFAULT_TIMEOUT));
-        let (connect_to, mark) = (At::assumed(to), At::default());
-        Check {
-            place: At::default(),
-            kind,
-            probe: Probe { connect_to, bind_addr: None, bind_port: None, bind_if: None, mark, timeout },
-            retry: At::assumed(self.retries.unwrap_or(DEFAULT_RETRIES)),
-            retry_delay: At::assumed(RETRY_DELAY),
-            interval,
-            warmup: interval,
-            alpha: At::default(),
-            log_all_failures: At::default(),
-        }
     }
 }
 
@@ -483,6 +491,23 @@ mod tests {
         }
     }
 
+    #[test]
+    fn services_with_the_same_request_keep_their_own_settings() {
+        let rules = format!("{WEB}\n{}\n{}", WEB.replace(".9:", ".8:"), WEB.replace(".9:", ".7:"));
+        let flags = "--check http://10.0.0.9 --check http://10.0.0.8 --check http://10.0.0.7 \
+            --timeout 10.0.0.8:80=8s --timeout 2s --interval 10.0.0.8:80=10s --retries 10.0.0.8:80=0 \
+            --check-status 10.0.0.7:80=401";
+
+        let mut found = Vec::new();
+        for check in configured_checks(&load(&rules, flags).unwrap().0.config, &Options::default()) {
+            let (Task::Http(http), schedule) = (&*check.key.task, &check.key.schedule) else { panic!() };
+            let times = [schedule.interval, schedule.timeout].map(|time| time.as_secs());
+            found.push((times, schedule.retries, http.pages[0].status[0].0));
+        }
+        found.sort_unstable();
+        assert_eq!(found, [([6, 2], 2, 200), ([6, 2], 2, 401), ([10, 8], 0, 200)]);
+    }
+
     /// Earlier releases parse every value of `targets`, and ignore unknown keys.
     #[test]
     fn stored_form_extends_that_of_earlier_releases() {
@@ -496,6 +521,13 @@ mod tests {
         assert_stored_as(flags, &stored);
         (stored["service_targets"], stored["statuses"]) = (json!(["fwmark:1=:80"]), json!("401"));
         assert_stored_as(&format!("{flags} --check fwmark:1=:80 --check-status 401"), &stored);
+
+        let flags = format!(
+            "{flags} --check fwmark:1=:80 --check-status 401 --interval fwmark:1=2 --retries fwmark:1=0"
+        );
+        (stored["service_intervals"], stored["service_retries"]) =
+            (json!(["fwmark:1=2"]), json!(["fwmark:1=0"]));
+        assert_stored_as(&flags, &stored);
     }
 
     #[test]

@@ -5,8 +5,10 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use lvs_core::compatibility::Compatibility;
+use lvs_core::ipvs::table::ServiceKey;
 
 use crate::checks::hold_down::HoldDown;
+use crate::config::per_service::PerService;
 use crate::config::zero_weight::StickyClients;
 
 /// The flags of `tcpcheck watch` that affect checks and weights.
@@ -29,7 +31,7 @@ pub(crate) struct Options {
     /// True if a failed server gets weight 0 instead of leaving the table.
     pub quiescent: bool,
     /// How long a failed server stays in the table with weight 0.
-    pub reset_after: Option<Duration>,
+    pub reset_after: PerService<Duration>,
     /// True if a failed server whose own weight is 0 stays in the table, so that ipvsadm can edit it.
     pub parks_idle_servers: bool,
     /// True if passed attempts close their connections with RST.
@@ -44,19 +46,45 @@ pub(crate) struct Options {
     pub compatibility: Compatibility,
 }
 
-impl Options {
-    /// Returns true if a failed server gets weight 0, for a time or for its whole outage.
-    pub(crate) fn quiesces(&self) -> bool {
-        self.quiescent || self.reset_after.is_some_and(|time| !time.is_zero())
+/// What the options do with a failed server of one virtual server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct FailurePolicy {
+    quiescent: bool,
+    /// How long the server stays in the table with weight 0.
+    pub reset_after: Option<Duration>,
+}
+
+impl FailurePolicy {
+    /// Returns true if the server gets weight 0, for a time or for its whole outage.
+    pub(crate) fn quiesces(self) -> bool {
+        self.quiescent || self.sticky_clients() == StickyClients::Move
     }
 
-    /// Returns what the sticky clients of a failed server do while it has weight 0.
-    pub(crate) fn sticky_clients_after_failure(&self) -> StickyClients {
+    /// Returns what the server's sticky clients do while it has weight 0.
+    pub(crate) fn sticky_clients(self) -> StickyClients {
         if self.reset_after.is_some_and(|time| !time.is_zero()) {
             StickyClients::Move
         } else {
             StickyClients::Stay
         }
+    }
+}
+
+impl Options {
+    /// Returns the policy of the virtual server with these services. No service stands for those without settings of their own.
+    pub(crate) fn failure_policy(&self, keys: &[ServiceKey]) -> FailurePolicy {
+        FailurePolicy { quiescent: self.quiescent, reset_after: self.reset_after.get(keys) }
+    }
+
+    /// Returns true if a failed server of any service gets weight 0.
+    pub(crate) fn quiesces(&self) -> bool {
+        self.failure_policy(&[]).quiesces()
+            || self.reset_after.by_service.values().any(|time| !time.is_zero())
+    }
+
+    /// Returns true with `--reset-after`, which then has a value for every service.
+    pub(crate) fn resets_connections(&self) -> bool {
+        self.reset_after.general.is_some()
     }
 
     /// Returns the options that decide health and weights, each as one word in a fixed spelling.
@@ -70,7 +98,7 @@ impl Options {
             brake_percent,
             fail_open,
             quiescent,
-            reset_after,
+            ref reset_after,
             via,
             jitter_percent: _,
             keeps_last_server: _,
@@ -89,14 +117,19 @@ impl Options {
         words.extend(brake_percent.map(|percent| format!("--brake={percent}")));
         words.extend((fail_open == FailOpen::On).then(|| "--fail-open".to_owned()));
         words.extend(quiescent.then(|| "--quiescent".to_owned()));
-        words.extend(reset_after.map(|time| duration_option("--reset-after", time)));
+        words.extend(reset_after.compared("--reset-after", seconds));
         words
     }
 }
 
-/// Formats an option whose value is a time as one word, such as `--timeout=0.5s`.
-pub(super) fn duration_option(name: &str, time: Duration) -> String {
-    format!("{name}={}s", time.as_secs_f64())
+/// Formats an option whose value is a time as one word, such as `--slow-start=0.5s`.
+fn duration_option(name: &str, time: Duration) -> String {
+    format!("{name}={}", seconds(&time))
+}
+
+/// Formats a time in the spelling that directors compare, such as `0.5s`.
+pub(super) fn seconds(time: &Duration) -> String {
+    format!("{}s", time.as_secs_f64())
 }
 
 /// Which address of a real server is checked.
@@ -141,7 +174,7 @@ impl Default for Options {
             keeps_last_server: false,
             fail_open: FailOpen::Unavailable,
             quiescent: false,
-            reset_after: None,
+            reset_after: PerService::default(),
             parks_idle_servers: false,
             reset: false,
             via: Via::Rip,

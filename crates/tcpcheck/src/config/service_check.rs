@@ -2,11 +2,12 @@
 
 use std::net::IpAddr;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, anyhow, ensure};
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::{CheckKind, Http};
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
 
+use super::per_service::ServiceSelector;
 use super::target_syntax::Target;
 
 /// A parsed value of `--check`.
@@ -21,10 +22,8 @@ pub(super) struct ServiceCheck {
 enum Selector {
     /// There is no `SERVICE=`. The target's host is this VIP, and its port and protocol select the service.
     Target(IpAddr),
-    /// `VIP:PORT` in every protocol, or in the one that a suffix such as `/udp` names.
-    Address(Endpoint, Option<Protocol>),
-    /// `fwmark:N` in both address families.
-    Mark(u32),
+    /// The prefix names the service.
+    Prefix(ServiceSelector),
 }
 
 impl ServiceCheck {
@@ -37,11 +36,7 @@ impl ServiceCheck {
             let hint = || format!("--check {text}: name the service too, as in --check VIP:PORT={text}");
             return Ok(Self { selector: Selector::Target(target.host.parse().with_context(hint)?), target });
         };
-        let Some(selector) = Selector::parse(service) else {
-            bail!(
-                "--check {text}: '{service}' is not a service; write 10.0.0.1:80, [2001:db8::1]:80 or fwmark:1"
-            );
-        };
+        let selector = Selector::Prefix(service.parse().map_err(|why| anyhow!("--check {text}: {why}"))?);
         let target = Target::parse_with_optional_host(target)?;
         ensure!(
             target.host.is_empty() || is_host_name(&target.host),
@@ -56,11 +51,7 @@ impl ServiceCheck {
         let target = self.target.normalized();
         match self.selector {
             Selector::Target(_) => target,
-            Selector::Address(vip, None) => format!("{vip}={target}"),
-            Selector::Address(vip, Some(protocol)) => {
-                format!("{vip}/{}={target}", protocol.to_string().to_lowercase())
-            }
-            Selector::Mark(mark) => format!("fwmark:{mark}={target}"),
+            Selector::Prefix(service) => format!("{service}={target}"),
         }
     }
 
@@ -70,12 +61,8 @@ impl ServiceCheck {
             (0..keys.len()).filter(|index| is_selected(&keys[*index])).collect()
         };
         match self.selector {
-            Selector::Mark(own) => {
-                having(&|key| matches!(*key, ServiceKey::Mark { mark, .. } if mark == own))
-            }
-            Selector::Address(vip, None) => having(&|key| key.vip() == Some(vip)),
-            Selector::Address(vip, Some(protocol)) => {
-                having(&|key| *key == ServiceKey::Addr { protocol, vip })
+            Selector::Prefix(service) => {
+                having(&|key| ServiceSelector::all_of(key).any(|one| one == service))
             }
             Selector::Target(addr) => {
                 let Some(protocol) = self.protocol() else {
@@ -98,8 +85,8 @@ impl ServiceCheck {
                 let bracketed = format!("[{host}]");
                 (Some(addr), text.replacen(if text.contains(&bracketed) { &bracketed } else { host }, "", 1))
             }
-            Selector::Address(vip, _) => (Some(vip.addr), text.clone()),
-            Selector::Mark(_) => (None, text.clone()),
+            Selector::Prefix(ServiceSelector::Address(vip, _)) => (Some(vip.addr), text.clone()),
+            Selector::Prefix(ServiceSelector::Mark(_)) => (None, text.clone()),
         };
         keys.iter().find_map(|key| match key {
             ServiceKey::Addr { vip, .. } => {
@@ -161,22 +148,6 @@ impl ServiceCheck {
             CheckKind::Http(http) | CheckKind::Ssl(http) => Some(http),
             _ => None,
         }
-    }
-}
-
-impl Selector {
-    fn parse(text: &str) -> Option<Self> {
-        if let Some(mark) = text.strip_prefix("fwmark:") {
-            return mark.parse().ok().filter(|mark| *mark != 0).map(Self::Mark);
-        }
-        let (vip, protocol) = match text.split_once('/') {
-            None => (text, None),
-            Some((vip, "tcp")) => (vip, Some(Protocol::Tcp)),
-            Some((vip, "udp")) => (vip, Some(Protocol::Udp)),
-            Some((vip, "sctp")) => (vip, Some(Protocol::Sctp)),
-            Some(_) => return None,
-        };
-        Some(Self::Address(vip.parse().ok()?, protocol))
     }
 }
 

@@ -7,16 +7,19 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args, ValueHint};
 use lvs_core::compatibility::Compatibility;
-use lvs_core::conf::Parsed;
-use lvs_core::ipvs::table::ServiceFlags;
+use lvs_core::conf::{Diag, Parsed, Severity};
+use lvs_core::desired;
+use lvs_core::ipvs::table::{ServiceFlags, ServiceKey};
 use lvs_core::runtime::cli::{BraceTolerance, ConfigId};
 use lvs_core::runtime::config::{DEFAULT_PATH, addresses};
 use lvs_core::runtime::daemon::metrics_server;
 use lvs_core::time::parse_duration;
+use lvs_protocol::tcpcheck::UnusedCheck;
 
 use crate::checks::hold_down::HoldDown;
-use crate::config::check_options::CheckOptions;
+use crate::config::check_options::{CheckOptions, UNUSED_OPTION};
 use crate::config::options::{Close, FailOpen, Options};
+use crate::config::per_service::{self, Arguments, Conflict, PerService, Scoped};
 use crate::config::{self, setup_warnings, via_vip};
 use crate::notify::events_output::Events;
 use crate::rules;
@@ -64,10 +67,11 @@ pub(crate) struct WatchArgs {
     #[arg(long, value_name = "PATH", help_heading = CHECKS, hide_short_help = true)]
     pub bird_socket: Option<PathBuf>,
     /// Give a failed server weight 0, and reset its connections if it is still down after this time
-    #[arg(long, value_name = "TIME", value_parser = parse_duration, requires = "table", help_heading = RECOVERY)]
+    #[arg(long, value_name = "[SERVICE=]TIME", value_parser = per_service::duration, requires = "table")]
+    #[arg(help_heading = RECOVERY)]
     // Its sysctl would send a reused port to the peer, whose synchronized entry sends it back.
     #[arg(conflicts_with = "by_vip")]
-    pub reset_after: Option<Duration>,
+    pub reset_after: Vec<Scoped<Duration>>,
     /// Send each drain and resume to the other directors through vrrpd, and adopt theirs; needs --reset-after
     #[arg(long, requires = "reset_after", conflicts_with_all = ["drain_file", "by_vip", "announce"])]
     #[arg(help_heading = RECOVERY)]
@@ -137,10 +141,37 @@ impl WatchArgs {
         self
     }
 
-    /// Returns an error message if two flags conflict.
-    pub(crate) fn conflict(&self) -> Option<&'static str> {
-        let shorter = self.hold_down_max.zip(self.hold_down).is_some_and(|(max, base)| max < base);
-        shorter.then_some("--hold-down-max is shorter than --hold-down; raise it, or lower --hold-down")
+    /// Returns the first two arguments that contradict each other.
+    pub(crate) fn conflict(&self) -> Option<Conflict> {
+        if self.hold_down_max.zip(self.hold_down).is_some_and(|(max, base)| max < base) {
+            let message = "--hold-down-max is shorter than --hold-down; raise it, or lower --hold-down";
+            return Some(Conflict { word: "--hold-down-max".to_owned(), message: message.to_owned() });
+        }
+
+        let has_general_reset = self.reset_after.iter().any(|time| time.service.is_none());
+        if let Some(Scoped { text, .. }) = self.reset_after.first().filter(|_| !has_general_reset) {
+            let message = format!(
+                "--reset-after {text} needs a time for the other services too, because its sysctls cover the whole host; \
+                 add --reset-after 30s"
+            );
+            return Some(Conflict { word: text.clone(), message });
+        }
+        self.per_service().conflict()
+    }
+
+    /// Returns the arguments of the options that have one value for each service.
+    fn per_service(&self) -> Arguments<'_> {
+        self.checks.per_service().with("--reset-after", &self.reset_after)
+    }
+
+    /// Returns the settings for a service that the configuration lacks.
+    pub(crate) fn unused_settings(&self, parsed: &Parsed) -> Vec<UnusedCheck> {
+        self.per_service().unused(&desired::keys(&parsed.config).concat())
+    }
+
+    /// Returns the checks and settings that select none of these services.
+    pub(crate) fn unused(&self, keys: &[ServiceKey]) -> Vec<UnusedCheck> {
+        [self.checks.unused(keys), self.per_service().unused(keys)].concat()
     }
 
     /// Returns false if `--no-suspicion` or `TCPCHECK_NO_SUSPICION=1` disables passive failure detection. `env` looks up an
@@ -162,6 +193,10 @@ impl WatchArgs {
     /// also gets its fallback flag, without which it would refuse the clients of a drained server.
     pub(crate) fn adjust(&self, parsed: &mut Parsed) -> anyhow::Result<()> {
         self.checks.apply(parsed)?;
+        for unused in self.unused_settings(parsed) {
+            parsed.findings.push(Diag::new(Severity::Warning, UNUSED_OPTION, None, unused.to_string()));
+        }
+
         let Parsed { config, findings, .. } = parsed;
         // --by-vip prevents the forwarding loop that this finding warns about.
         findings.retain(|finding| !self.by_vip || finding.code != "circle");
@@ -242,7 +277,7 @@ impl WatchArgs {
             keeps_last_server: self.rules.is_some(),
             fail_open: self.fail_open(),
             quiescent: self.checks.quiescent,
-            reset_after: self.reset_after,
+            reset_after: PerService::new(&self.reset_after),
             parks_idle_servers: self.rules.is_some() && self.announce.is_none(),
             reset: self.close == Close::Rst,
             via: self.checks.via,
@@ -298,6 +333,24 @@ mod tests {
         assert_eq!(compared(typed), expected);
         assert_eq!(compared(expected), expected);
         assert_eq!(compared("--check 10.0.0.9:80 --check-status 200-299"), compared("--check 10.0.0.9:80"));
+    }
+
+    #[test]
+    fn settings_of_one_service_are_compared_in_any_order_and_spelling() {
+        let typed = "--reset-after [FD00:0::9]:53/udp=0 --reset-after 30 --timeout fwmark:1=500ms --interval 10.0.0.9:25=1m \
+            --retries 10.0.0.9:25=0 --check 10.0.0.9:80 --check-status 10.0.0.9:80=200-299";
+        let expected = "--check-status=10.0.0.9:80=200-299 --check=10.0.0.9:80 --interval=10.0.0.9:25=60s --interval=6s \
+            --reset-after=30s --reset-after=[fd00::9]:53/udp=0s --retries=10.0.0.9:25=0 --retries=2 --rise=1 \
+            --timeout=3s --timeout=fwmark:1=0.5s --via=rip";
+        assert_eq!(compared(typed), expected);
+        assert_eq!(compared(expected), expected);
+    }
+
+    #[test]
+    fn reset_after_of_one_service_needs_a_general_one() {
+        let conflict = |line: &str| Watch::parse_from(line.split(' ')).args.conflict();
+        assert!(conflict("watch --ipvs --reset-after 10.0.0.9:80=0").is_some());
+        assert_eq!(conflict("watch --ipvs --reset-after 10.0.0.9:80=0 --reset-after 30s"), None);
     }
 
     #[test]

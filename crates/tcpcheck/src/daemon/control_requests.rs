@@ -133,7 +133,7 @@ impl Daemon {
         let config = self.loaded_config.as_ref().map(|config| config.for_client(request.is_trusted));
         let compared = self.compared_state();
         let mut status = Status { config, unsaved_changes, compared, ..self.status(request.is_trusted) };
-        status.unused_checks = self.args.checks.unused(&Vec::from_iter(self.monitor.all_keys()));
+        status.unused_checks = self.args.unused(&Vec::from_iter(self.monitor.all_keys()));
         if !request.is_trusted {
             mask_options(&mut status);
         }

@@ -10,7 +10,7 @@ use lvs_core::time::Time;
 use super::args::WatchArgs;
 use super::served_vips_file::vip;
 use crate::config::build_checks::{ServerId, servers};
-use crate::config::options::Options;
+use crate::config::options::{FailurePolicy, Options};
 use crate::config::service_names::name;
 use crate::config::zero_weight::StickyClients;
 use crate::monitor::{Monitor, SavedState};
@@ -49,18 +49,22 @@ pub(crate) fn print(
     let wanted = WantedTable::build(&monitor, desired, gone, &host);
 
     print_flags(&args.options(), &mut out)?;
-    print_services(&monitor, &mut out)?;
+    print_services(&monitor, &args.options(), &mut out)?;
     for op in diff(found, &wanted.services, &Scope::Services(wanted.gone)) {
         writeln!(out, "{op}")?;
     }
     Ok(())
 }
 
-/// Prints each virtual server with the checks of its real servers.
-fn print_services(monitor: &Monitor, out: &mut impl Write) -> io::Result<()> {
+/// Prints each virtual server with its own `--reset-after` and the checks of its real servers.
+fn print_services(monitor: &Monitor, options: &Options, out: &mut impl Write) -> io::Result<()> {
     for (id, vs, server) in servers(monitor.config()) {
         if id.rs == 0 {
             writeln!(out, "# {}: quorum {}, hysteresis {}", name(vs), *vs.quorum, *vs.hysteresis)?;
+            let policy = monitor.failure_policy(&monitor.services()[id.vs as usize]);
+            if policy != options.failure_policy(&[]) {
+                print_failure_policy(policy, "#   ", out)?;
+            }
             if monitor.is_deferred(id.vs as usize) {
                 writeln!(out, "#   enters the table once all of its checks have run")?;
             }
@@ -82,13 +86,20 @@ fn print_flags(options: &Options, out: &mut impl Write) -> io::Result<()> {
     if let Some(percent) = options.brake_percent {
         writeln!(out, "# brake: at most {percent} % of the real servers of a virtual server are taken out")?;
     }
-    if options.sticky_clients_after_failure() == StickyClients::Move {
-        writeln!(out, "# quiescent: a failed server of a TCP service gets weight 0")?;
-    } else if options.quiesces() {
-        writeln!(out, "# quiescent: a failed server of a TCP service without persistence gets weight 0")?;
+    print_failure_policy(options.failure_policy(&[]), "# ", out)
+}
+
+fn print_failure_policy(policy: FailurePolicy, prefix: &str, out: &mut impl Write) -> io::Result<()> {
+    if policy.sticky_clients() == StickyClients::Move {
+        writeln!(out, "{prefix}quiescent: a failed server of a TCP service gets weight 0")?;
+    } else if policy.quiesces() {
+        writeln!(
+            out,
+            "{prefix}quiescent: a failed server of a TCP service without persistence gets weight 0"
+        )?;
     }
-    if let Some(time) = options.reset_after {
-        writeln!(out, "# reset: a failed server loses its connections after at most {time:?}")?;
+    if let Some(time) = policy.reset_after {
+        writeln!(out, "{prefix}reset: a failed server loses its connections after at most {time:?}")?;
     }
     Ok(())
 }

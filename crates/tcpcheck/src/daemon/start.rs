@@ -57,8 +57,8 @@ use crate::table::{KernelTable, state_file, zero_before_delete};
 
 /// Runs `tcpcheck watch` and returns 0 after a normal stop. Fails on invalid arguments or files, and on system errors.
 pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
-    if let Some(why) = args.conflict() {
-        return Err(UsageError(why.to_owned()).into());
+    if let Some(conflict) = args.conflict() {
+        return Err(UsageError(conflict.message).into());
     }
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
     let (rules, parsed) = load(args)?;
@@ -307,8 +307,11 @@ impl Daemon {
         let value = |name: &str| IpvsSysctl::from_short_name(name)?.admin_value();
         // Include only the servers that matter here. A full copy would double the memory of the table.
         let table = self.table.as_ref().map(|_| self.monitor.table_with(sysctl_advice::depends_on_servers));
-        let evaluate =
-            if self.args.reset_after.is_some() { evaluate_with_reset_after } else { sysctl_advice::evaluate };
+        let evaluate = if self.monitor.resets_connections() {
+            evaluate_with_reset_after
+        } else {
+            sysctl_advice::evaluate
+        };
         let settings = table.map(|table| evaluate(&table, has_inhibit_on_failure, value));
 
         let nodest = IpvsSysctl::ExpireNodestConn;

@@ -11,6 +11,7 @@ use lvs_core::table_findings::{self, Located};
 use lvs_protocol::options_file::{Daemon, DaemonOptions, Problem};
 
 use super::args::WatchArgs;
+use crate::config::check_options::UNUSED_OPTION;
 use crate::drain::drain_file::DrainFile;
 use crate::rules::{self, HostServices};
 
@@ -19,10 +20,16 @@ impl DaemonOptions for WatchArgs {
     const SHOWN_IN_PLAN: &[&str] = &["check", "check-host", "check-status", "interval", "timeout", "retries"];
 
     fn problems(&self) -> Vec<Problem> {
-        let mut problems =
-            Vec::from_iter(self.conflict().map(|why| Problem::invalid("--hold-down-max", why)));
+        let mut problems = Vec::from_iter(
+            self.conflict().map(|conflict| Problem::invalid(&conflict.word, conflict.message)),
+        );
         match read_services(self) {
-            Ok(services) => problems.extend(self.checks.problems(services.as_ref())),
+            Ok(services) => {
+                problems.extend(self.checks.problems(services.as_ref()));
+                for unused in services.iter().flat_map(|services| self.unused_settings(services)) {
+                    problems.push(Problem::warning(UNUSED_OPTION, &unused.check, &unused));
+                }
+            }
             Err(problem) => {
                 problems.push(problem);
                 problems.extend(self.checks.problems(None));

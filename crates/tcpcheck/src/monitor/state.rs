@@ -18,10 +18,10 @@ use crate::checks::outcome::{Reason, RequestedWeight};
 use crate::checks::up_down_state::CheckState;
 use crate::checks::via_vip::VipTrust;
 use crate::config::build_checks::{CheckKey, ServerId};
-use crate::config::options::{FailOpen, Options};
+use crate::config::options::{FailOpen, FailurePolicy, Options};
+use crate::config::per_service::PerService;
 use crate::config::server_order::ServerOrder;
 use crate::config::service_names::name;
-use crate::config::zero_weight::StickyClients;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::check::attempts::Attempts;
 use crate::monitor::check::provisional_checks::SameCheck;
@@ -99,14 +99,14 @@ impl Monitor {
         &self.config
     }
 
-    /// Returns true if a failed server gets weight 0, at least for a time.
+    /// Returns true if a failed server of any service gets weight 0, at least for a time.
     pub(crate) fn is_quiescent(&self) -> bool {
         self.options.quiesces()
     }
 
     /// Returns true with `--reset-after`.
     pub(crate) fn resets_connections(&self) -> bool {
-        self.options.reset_after.is_some()
+        self.options.resets_connections()
     }
 
     /// Returns true if a failed server whose own weight is 0 stays in the table.
@@ -114,14 +114,14 @@ impl Monitor {
         self.options.parks_idle_servers
     }
 
-    /// Returns what the sticky clients of a failed server do while it has weight 0.
-    pub(crate) fn sticky_clients_after_failure(&self) -> StickyClients {
-        self.options.sticky_clients_after_failure()
+    /// Returns what the options do with a failed server of this virtual server.
+    pub(crate) fn failure_policy(&self, service: &MonitoredService) -> FailurePolicy {
+        self.options.failure_policy(service.keys())
     }
 
     /// Changes `--reset-after`. The reload that follows applies it to all services.
-    pub(crate) fn set_reset_after(&mut self, time: Option<Duration>) {
-        self.options.reset_after = time;
+    pub(crate) fn set_reset_after(&mut self, times: PerService<Duration>) {
+        self.options.reset_after = times;
     }
 
     /// Advances the slow starts and the timers of `--reset-after`.

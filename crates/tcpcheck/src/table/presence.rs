@@ -39,7 +39,7 @@ struct ServerFacts {
     in_roll: Option<Server>,
 }
 
-/// What [`presence`] needs to know about the daemon and its host.
+/// What [`presence`] needs to know about the options of the service, and about the host.
 #[derive(Clone, Copy, Debug, Default)]
 struct Policy {
     /// True if a failed server gets weight 0.
@@ -94,9 +94,10 @@ fn decide_service(
     host: &HostState<'_>,
 ) {
     let effect = ZeroWeight::in_table(key, &entry.service);
+    let on_failure = monitor.failure_policy(service);
     let policy = Policy {
-        quiesces: monitor.is_quiescent(),
-        after_failure: monitor.sticky_clients_after_failure(),
+        quiesces: on_failure.quiesces(),
+        after_failure: on_failure.sticky_clients(),
         in_roll: host.sticky_clients,
     };
 

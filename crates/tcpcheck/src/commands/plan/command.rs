@@ -12,15 +12,13 @@ use lvs_core::desired;
 use lvs_core::sys::netlink::ipvs;
 use lvs_core::sys::output::Results;
 use lvs_protocol::candidates::Kind;
-use lvs_protocol::options_file::{
-    ChangedOption, CheckCommand, Daemon, Invocation, PlanError, PlannedOptions, Presence,
-};
+use lvs_protocol::options_file::{CheckCommand, Daemon, Invocation, PlanError, PlannedOptions, Presence};
 use lvs_protocol::plan::{
     Difference, Health, Plan, RunningServices, Service, Settings, UnsavedEdits, digest,
 };
 use lvs_protocol::tcpcheck::{Client, Drained, Request, Status, UnusedCheck};
 
-use super::{new_checks, server_health};
+use super::{new_checks, option_differences, server_health};
 use crate::allowed_scripts::Programs;
 use crate::config::build_checks::configured_checks;
 use crate::config::check_options::masked;
@@ -73,7 +71,7 @@ fn plan() -> anyhow::Result<Plan<Service>> {
     plan.running = running.services;
     if let Some(loaded) = loaded.filter(|_| plan.has_changed) {
         plan.differences = differences(loaded, &summarize(&config));
-        plan.differences.extend(option_differences(other_changes, plan.planned.len()));
+        plan.differences.extend(option_differences::describe(other_changes, plan.planned.len()));
         plan.differences.dedup();
         add_connections(&mut plan.running);
     }
@@ -82,19 +80,8 @@ fn plan() -> anyhow::Result<Plan<Service>> {
     Ok(plan)
 }
 
-fn option_differences(options: Option<Vec<ChangedOption>>, services: usize) -> Vec<Difference> {
-    let Some(options) = options else { return vec![Difference::Other("tcpcheck".to_owned())] };
-
-    let mut differences = Vec::new();
-    for ChangedOption { name, old, new } in options {
-        let services = ["reset-after", "fail-open"].contains(&name.as_str()).then_some(services);
-        differences.push(Difference::Option { name: format!("--{name}"), old, new, services });
-    }
-    differences
-}
-
 fn new_unused_checks(args: &WatchArgs, config: &Config) -> Vec<UnusedCheck> {
-    let mut unused = args.checks.unused(&desired::keys(config).concat());
+    let mut unused = args.unused(&desired::keys(config).concat());
     if unused.is_empty() {
         return unused;
     }
@@ -102,7 +89,9 @@ fn new_unused_checks(args: &WatchArgs, config: &Config) -> Vec<UnusedCheck> {
     if let Ok(Some(status)) = Client::ask_first::<Status>(&Request::Status, TIMEOUT) {
         // The daemon masks the queries for a client that it does not trust.
         for old in &status.unused_checks {
-            unused.retain(|new| old.check != new.check && old.check != masked(new).check);
+            unused.retain(|new| {
+                old.option != new.option || old.check != new.check && old.check != masked(new).check
+            });
         }
     }
     unused.iter().map(masked).collect()

@@ -2,6 +2,7 @@
 
 mod command;
 mod new_checks;
+mod option_differences;
 mod server_health;
 
 pub(crate) use command::run;

@@ -5,17 +5,21 @@ use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use crate::config::zero_weight::StickyClients;
 use crate::daemon::Daemon;
+use crate::monitor::MonitoredService;
 
 impl Daemon {
     /// Applies the option at the start and in a reload. That must precede the write of the table.
     pub(in crate::daemon) fn configure_sysctls(&mut self, now: Time) {
         let Some(table) = &mut self.table else { return };
-        let has_sticky_services = self.monitor.sticky_clients_after_failure() == StickyClients::Move
-            && self.monitor.config().virtual_servers.iter().any(|vs| vs.persistence.is_some());
+        let moves_clients = |service: &MonitoredService| {
+            service.config().persistence.is_some()
+                && self.monitor.failure_policy(service).sticky_clients() == StickyClients::Move
+        };
+        let has_sticky_services = self.monitor.services().iter().any(moves_clients);
 
         let writer = table.writer();
         writer.sysctls.configure(
-            self.args.reset_after.is_some(),
+            self.monitor.resets_connections(),
             has_sticky_services,
             &mut writer.client,
             now,

@@ -25,6 +25,7 @@ use super::rules::retry_names::NameRetry;
 use crate::allowed_scripts::Programs;
 use crate::config::notices;
 use crate::config::options::Options;
+use crate::config::per_service::PerService;
 use crate::config::via_vip::all_vips;
 use crate::daemon::args::WatchArgs;
 use crate::daemon::reload::change_log::differences;
@@ -206,7 +207,7 @@ impl Daemon {
             passive.interrupt(&self.monitor, &mut self.engine, now);
         }
         self.monitor.set_fail_open(self.args.fail_open());
-        self.monitor.set_reset_after(self.args.reset_after);
+        self.monitor.set_reset_after(PerService::new(&self.args.reset_after));
         let commands = self.monitor.reload(next, self.seed, now);
         self.patient_checks.cancel_outdated(&commands, &self.monitor, &mut self.engine);
 

@@ -32,13 +32,16 @@ impl SavedState {
 
         let edited = manually_edited(config, keys, &self.edits);
         for (id, _, server) in servers(config) {
+            let policy = options.failure_policy(&keys[id.vs as usize]);
+            // The options that give weight 0 to the failed servers of other services do not explain it in this one.
+            if options.quiesces() && !policy.quiesces() && !self.failed.contains(&id) {
+                continue;
+            }
+
             // The previous daemon may have had `--reset-after`, although this one has neither option.
             let had_reset_after = !options.quiescent && self.failed.contains(&id);
-            let cause = Cause::Failure(if had_reset_after {
-                StickyClients::Move
-            } else {
-                options.sticky_clients_after_failure()
-            });
+            let cause =
+                Cause::Failure(if had_reset_after { StickyClients::Move } else { policy.sticky_clients() });
             let is_idle_in = |key: &ServiceKey| {
                 let Some(entry) = found.services.get(key) else { return false };
                 let weight = entry.servers.get(&entry_endpoint(server, key)).map(|found| found.weight);

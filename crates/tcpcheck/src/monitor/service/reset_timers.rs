@@ -53,7 +53,7 @@ fn may_park(vs: &VirtualServer, server: &RealServer, options: &Options, drains: 
 ///
 /// Without `--reset-after`, only the master would remove it for its clients, and the directors would hash differently.
 fn parks_briefly(vs: &VirtualServer, options: &Options) -> bool {
-    options.reset_after.is_none() && matches!(vs.scheduler.as_str(), "sh" | "mh")
+    !options.resets_connections() && matches!(vs.scheduler.as_str(), "sh" | "mh")
 }
 
 /// The grace periods that are running.
@@ -76,13 +76,14 @@ impl ResetTimers {
         options: &Options,
         drains: &DrainList,
     ) {
-        let cause = Cause::Failure(options.sticky_clients_after_failure());
+        let policy = options.failure_policy(service.keys());
+        let cause = Cause::Failure(policy.sticky_clients());
         let is_suitable = |key| {
             want.services
                 .get(key)
                 .is_some_and(|entry| ZeroWeight::in_table(key, &entry.service).suffices_for(cause))
         };
-        let quiesces = options.quiesces() && service.keys().iter().any(is_suitable);
+        let quiesces = policy.quiesces() && service.keys().iter().any(is_suitable);
         self.ends.remove(&service.index());
 
         for rs in 0..service.config().real_servers.len() as u32 {
@@ -94,9 +95,9 @@ impl ResetTimers {
                 on_failure: OnFailure::of(config, service.config().persistence.is_some(), quiesces, drains),
                 may_park: !stays_out && may_park(service.config(), config, options, drains),
             };
-            let period = server.grace_period().next(facts, options.reset_after, self.now);
+            let period = server.grace_period().next(facts, policy.reset_after, self.now);
 
-            match (server.grace_period(), period, options.reset_after) {
+            match (server.grace_period(), period, policy.reset_after) {
                 (_, GracePeriod::RunningSince(since), Some(limit)) => {
                     self.schedule(service.index(), since + limit);
                 }
@@ -156,8 +157,8 @@ impl Monitor {
             return unhealthy;
         }
 
-        let moves_clients = self.sticky_clients_after_failure() == StickyClients::Move;
         for service in self.services() {
+            let moves_clients = self.failure_policy(service).sticky_clients() == StickyClients::Move;
             let is_sticky = service.config().persistence.is_some();
             for (_, config, server) in service.servers() {
                 let entries = service.keys().iter().map(|key| (*key, entry_endpoint(config, key)));

@@ -350,7 +350,7 @@ proptest! {
         compatibility in select(vec![Compatibility::default(), Compatibility::Keepalived]),
     ) {
         let options = Options {
-            brake_percent, keeps_last_server, quiescent, reset_after, slow_start, compatibility, ..Options::default()
+            brake_percent, keeps_last_server, quiescent, reset_after: reset_after.into(), slow_start, compatibility, ..Options::default()
         };
         let mut director = Director::start(&text, options, mode);
         director.moves_persistent_clients = moves_persistent_clients;

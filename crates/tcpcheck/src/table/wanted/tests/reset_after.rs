@@ -11,7 +11,11 @@ const REMOVED: &[u32] = &[10, 10];
 const STICKY: &str = "persistence_timeout 60";
 
 fn reset_after(seconds: u64) -> Options {
-    Options { reset_after: Some(Duration::from_secs(seconds)), keeps_last_server: true, ..Options::default() }
+    Options {
+        reset_after: Some(Duration::from_secs(seconds)).into(),
+        keeps_last_server: true,
+        ..Options::default()
+    }
 }
 
 fn removal(flushes: bool) -> Removal {
@@ -120,7 +124,7 @@ fn sticky_server_leaves_early_if_its_clients_cannot_be_moved() {
 fn server_with_its_own_weight_0_stays_listed_and_returns_once_its_clients_are_gone() {
     for (lines, time) in [("", Some(30)), ("", Some(0)), ("", None), ("protocol UDP", Some(30))] {
         let text = three_servers(lines).replacen("weight 10", "weight 0", 1);
-        let reset_after = time.map(Duration::from_secs);
+        let reset_after = time.map(Duration::from_secs).into();
         let options = Options { parks_idle_servers: true, reset_after, ..self::reset_after(0) };
         let mut director = Director::start(&text, options, Mode::Alone);
         director.play(refusal(), None);
@@ -140,7 +144,7 @@ fn server_with_its_own_weight_0_stays_listed_and_returns_once_its_clients_are_go
 #[test]
 fn hashed_server_with_weight_0_does_not_return_without_the_option() {
     let text = three_servers("lb_algo sh").replacen("weight 10", "weight 0", 1);
-    let options = Options { parks_idle_servers: true, reset_after: None, ..reset_after(0) };
+    let options = Options { parks_idle_servers: true, reset_after: None.into(), ..reset_after(0) };
     let mut director = Director::start(&text, options, Mode::Alone);
     director.play(refusal(), None);
     assert_eq!(director.weights(), IDLE);
