@@ -38,7 +38,7 @@ pub(crate) enum CommandError {
     #[error("there was no time left")]
     TooLate,
     #[error(
-        "this host is not configured as a director\nhelp: write /etc/default/lvs-tools or /etc/keepalived/keepalived.conf; see lvs-apply(8)"
+        "this host is not configured as a director\nhelp: run 'lvs-apply --edit both', or write /etc/default/lvs-tools or /etc/keepalived/keepalived.conf; see lvs-apply(8)"
     )]
     NoDirector,
     #[error("the reload would fail: {}\nhelp: correct the file", .0.join("\n"))]

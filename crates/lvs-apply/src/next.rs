@@ -44,7 +44,8 @@ impl Next {
             (Some(CommandError::Candidate(CandidateError::NotRestored { .. })), _) => Self::Recover,
             _ if !report.installed.is_empty() => Self::Done,
             (Some(CommandError::Candidate(CandidateError::Changed(_))), _) => Self::StartOver,
-            (Some(CommandError::Rejected(_)), _) | (_, Status::Invalid) => Self::Correct,
+            (Some(CommandError::Rejected(_) | CommandError::Candidate(CandidateError::NoRulesFile)), _)
+            | (_, Status::Invalid) => Self::Correct,
             (_, Status::Failed) => Self::Proceed,
             (_, Status::Refused) if report.lacks_only_confirmation() => Self::Confirm,
             (_, Status::Refused) if report.has_failed_test() => Self::Correct,
@@ -138,6 +139,7 @@ mod tests {
             (Report::default(), CommandError::Invalid(String::new()), Correct),
             (Report::default(), CommandError::Rejected(Vec::new()), Correct),
             (Report::default(), CandidateError::Empty("rules").into(), Correct),
+            (Report::default(), CandidateError::NoRulesFile.into(), Correct),
             (Report::default(), CandidateError::Changed(PathBuf::new()).into(), StartOver),
             (Report::default(), CommandError::Edited, Proceed),
             (installed(), CommandError::Failed(String::new()), Done),

@@ -13,6 +13,12 @@ use crate::commands::CommandError;
 use crate::mode::{Mode, Origin};
 use crate::verdicts::{Level, Verdict, enumerate};
 
+/// The README's commands. Installing or upgrading keepalived would start its unit, which stops ours.
+const FIRST_START: &str = "to start them, now and at every boot:
+  systemctl mask --now keepalived
+  systemctl enable lvs-director.target
+  systemctl start lvs-director.target tcpcheck vrrpd";
+
 /// How a run has ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -76,6 +82,9 @@ pub(crate) struct Report {
     /// True if `--edit` and `--rules` work on this host.
     #[serde(skip)]
     pub has_editable_rules: bool,
+    /// True if this run has written a new director's files, and systemd would start its daemons.
+    #[serde(skip)]
+    pub needs_units_enabled: bool,
     /// The directors that differ from this one after the change.
     #[serde(skip)]
     pub differing_directors: Vec<IpAddr>,
@@ -137,8 +146,12 @@ impl Report {
         for path in &self.installed {
             text += &format!("Installed {}\n", path.display());
         }
-        for Obstacle { reason, command } in &self.obstacles {
-            text += &format!("{reason}\nhelp: {condition}{command}\n");
+        if self.needs_units_enabled {
+            text += &format!("The daemons are not running.\nhelp: {condition}{FIRST_START}\n");
+        } else {
+            for Obstacle { reason, command } in &self.obstacles {
+                text += &format!("{reason}\nhelp: {condition}{command}\n");
+            }
         }
         if self.status == Status::Applied && !self.differing_directors.is_empty() {
             text += &format!("Applied here. Now change {}.\n", enumerate(&self.differing_directors));

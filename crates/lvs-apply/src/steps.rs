@@ -9,6 +9,7 @@ use std::time::Duration;
 use lvs_core::runtime::cli::{Wait, WaitError};
 use lvs_core::runtime::config::addresses;
 use lvs_core::sys::clock;
+use lvs_core::sys::process::deployment::Deployment;
 use lvs_protocol::checksums::Part;
 use lvs_protocol::doctor::Report as Diagnosis;
 use lvs_protocol::options_file::vrrpd_socket_name;
@@ -60,6 +61,12 @@ impl Tested<'_> {
         let has_new_edit = unsaved_edits::read().iter().any(|edit| !self.known_edits.contains(edit));
         has_new_edit
             && (self.candidates.is_some_and(Candidates::has_rules) || !unsaved_edits::survive_reload())
+    }
+
+    /// Returns true if both daemons are configured, and neither runs.
+    fn awaits_both_daemons(&self) -> bool {
+        let Director { services, vips, .. } = &self.director;
+        !services.is_running && !vips.is_running && services.obstacle.is_some() && vips.obstacle.is_some()
     }
 
     /// Returns true if the admin has left the editor without a change.
@@ -184,6 +191,10 @@ fn install<'a>(tested: &Tested<'a>, report: &mut Report) -> Result<Option<Instal
 
     let installation = Installation::perform(candidates)?;
     (report.installed, report.undo) = (installation.paths(), installation.undo_command());
+
+    let is_first = !report.installed.is_empty() && report.undo.is_none();
+    report.needs_units_enabled =
+        is_first && tested.awaits_both_daemons() && Deployment::detect() == Deployment::SeparateUnits;
     Ok(Some(installation))
 }
 

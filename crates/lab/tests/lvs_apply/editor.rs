@@ -1,11 +1,12 @@
 //! `--edit` installs only an edit that has passed, and loses none.
 
-use lab::fixtures::readme_setup::RULES_FILE;
+use lab::fixtures::manual::block;
+use lab::fixtures::readme_setup::{DIRECTOR_BLOCK, RULES_FILE};
 use lab::fixtures::units::OPTIONS_FILE;
 use lab::{Host, Output, SECONDS, wait};
 
 use crate::cluster::Cluster;
-use crate::files::{CANDIDATES, INSTALLED, NEW_VIP, Setup, edit, leaves_etc_alone, read_both};
+use crate::files::{CANDIDATES, Files, INSTALLED, NEW_VIP, Setup, edit, leaves_etc_alone, read_both};
 use crate::run::{Run, lvs_apply, with_status};
 
 pub(crate) const NEW_WEIGHT: &str = r#"sed -i 's/-w 1/-w 2/' "$1""#;
@@ -46,6 +47,38 @@ fn edit_is_applied_and_an_unchanged_file_does_nothing() {
     cluster.wait_for_service(NEW_VIP);
     assert_eq!(read_both(host, INSTALLED), read_both(host, CANDIDATES));
     assert_eq!(copies(host), "");
+}
+
+#[test]
+fn new_director_gets_the_readmes_files_as_templates_and_then_its_commands() {
+    let mut cluster = Cluster::boot(Files::new(Setup::Recommended));
+    let host = &cluster.master.host.clone();
+    let readme = block(DIRECTOR_BLOCK);
+    host.ok(&format!("rm -r /etc/lvs {OPTIONS_FILE}"));
+    host.write("/etc/unrelated", "");
+
+    leaves_etc_alone(host, || {
+        edit_with(host, r#"cat "$@" >/run/templates"#, "both", "failed").lists("errors", &["unchanged"]);
+        assert_eq!(copies(host), "");
+        edit_with(host, r#"sed -i 's/^#-/-/' "$1""#, "both", "failed").lists("copies", &["rules"]);
+    });
+    let templates = host.read("/run/templates");
+    let examples =
+        templates.lines().filter_map(|line| line.strip_prefix('#')).filter(|line| !line.starts_with(' '));
+    let lines = readme.lines().map(|line| line.trim_start_matches("ipvsctl "));
+    assert!(examples.eq(lines.filter(|line| line.contains("192.168."))), "{templates}");
+
+    let to_this_site =
+        "s/192.168.15.109/10.0.0.1/; s/192.168.15.110/10.0.0.2/; s/192.168.15/10.0.0/; s/:443/:80/g";
+    host.script("/run/editor", &format!(r#"sed -Ei 's/^#([^ ])/\1/; {to_this_site}; s/https/http/' "$@""#));
+    host.ok("mkdir -p /run/systemd/system");
+    let output = host.run(&format!("{EDIT} both"));
+    let advised = output.stdout.lines().map(str::trim).filter(|line| line.starts_with("systemctl"));
+    assert!(advised.eq(readme.lines().filter(|line| line.starts_with("systemctl"))), "{output}");
+
+    host.ok("rmdir /run/systemd/system");
+    cluster.start();
+    lvs_apply(host, "--strict", "unchanged");
 }
 
 #[test]

@@ -8,11 +8,12 @@ use lvs_core::shell;
 use lvs_core::sys::file;
 use lvs_protocol::candidates::Kind;
 use lvs_protocol::checksums::Checksum;
+use lvs_protocol::config_source::DEFAULT_RULES_FILE;
 use lvs_protocol::options_file;
 
 use super::args::{Selection, Sources};
 use super::provenance::Provenance;
-use super::{CandidateError, annotations, editor, host};
+use super::{CandidateError, annotations, editor, host, templates};
 use crate::mode::Origin;
 use crate::unsaved_edits;
 
@@ -44,6 +45,10 @@ pub(super) struct Candidate {
 impl Candidate {
     pub(super) fn differs(&self) -> bool {
         self.old.as_deref().unwrap_or_default() != self.new
+    }
+
+    fn is_unedited_template(&self) -> bool {
+        self.old.is_none() && self.new == templates::of(self.kind)
     }
 
     fn write_copy(&self, contents: &[u8]) -> Result<(), CandidateError> {
@@ -79,8 +84,14 @@ struct Input {
     kept_source: Option<PathBuf>,
 }
 
+impl Input {
+    fn of_editor(bytes: Vec<u8>) -> Self {
+        Self { bytes, is_streamed: false, provenance: None, kept_source: None }
+    }
+}
+
 impl Candidates {
-    /// Copies the sources to a new private directory. For an edit, those are the installed files.
+    /// Copies the sources to a new private directory. For an edit, those are the installed files, or else the templates.
     pub(crate) fn copy(sources: &Sources) -> Result<Self, CandidateError> {
         if [&sources.rules, &sources.options]
             .iter()
@@ -90,9 +101,22 @@ impl Candidates {
         }
         let read =
             |kind, path: &Option<PathBuf>| path.as_deref().map(|path| read_source(kind, path)).transpose();
-        let (rules, options) = (read(Kind::Rules, &sources.rules)?, read(Kind::Options, &sources.options)?);
-        let rules_file = host::rules_file(options.as_ref().map(|input| input.bytes.as_slice()))?;
+        let (mut rules, mut options) =
+            (read(Kind::Rules, &sources.rules)?, read(Kind::Options, &sources.options)?);
+        let mut rules_file = host::rules_file(options.as_ref().map(|input| input.bytes.as_slice()))?;
         let editor = sources.edit.map(|_| editor::select()).transpose()?;
+
+        if rules_file.is_none() && host::lacks_both_files() {
+            match sources.edit {
+                Some(Selection::Both) => {
+                    let template = |kind| Some(Input::of_editor(templates::of(kind).to_vec()));
+                    (rules, options) = (template(Kind::Rules), template(Kind::Options));
+                    rules_file = Some(DEFAULT_RULES_FILE.into());
+                }
+                Some(Selection::Rules) => return Err(CandidateError::NoFiles),
+                Some(Selection::Options) | None => {}
+            }
+        }
 
         let mut candidates = Self { directory: create_directory()?, files: Vec::new(), editor };
         let added = candidates.add(Kind::Rules, rules_file, rules, sources.edit).and_then(|()| {
@@ -120,12 +144,8 @@ impl Candidates {
 
         let target = target.ok_or(CandidateError::NoRulesFile)?;
         let old = read_installed(&target)?;
-        let Input { bytes: new, is_streamed, provenance, kept_source } = input.unwrap_or_else(|| Input {
-            bytes: old.clone().unwrap_or_default(),
-            is_streamed: false,
-            provenance: None,
-            kept_source: None,
-        });
+        let Input { bytes: new, is_streamed, provenance, kept_source } =
+            input.unwrap_or_else(|| Input::of_editor(old.clone().unwrap_or_default()));
         if provenance.is_some_and(|kept| !kept.replaces(old.as_deref())) && old.as_ref() != Some(&new) {
             return Err(CandidateError::Outdated { target, edit_command: edit_command_for(&[kind]) });
         }
@@ -160,8 +180,11 @@ impl Candidates {
         {
             return Err(CandidateError::Empty(empty.kind.name()));
         }
+        if self.files.iter().all(Candidate::is_unedited_template) {
+            return Err(CandidateError::UneditedTemplates);
+        }
         if let [rules, options] = &self.files[..] {
-            if host::rules_file(Some(&options.new))?.as_ref() != Some(&rules.target) {
+            if host::rules_file(Some(&options.new))?.ok_or(CandidateError::NoRulesFile)? != rules.target {
                 return Err(CandidateError::MovedRulesFile);
             }
         }
@@ -198,9 +221,9 @@ impl Candidates {
         self.files.iter().any(|candidate| file::read(&candidate.copy).ok().as_ref() != Some(&candidate.new))
     }
 
-    /// Returns true if an installation would change a file.
+    /// Returns true if a copy differs both from its installed file and from the template.
     pub(crate) fn differ(&self) -> bool {
-        self.files.iter().any(Candidate::differs)
+        self.files.iter().any(|file| file.differs() && !file.is_unedited_template())
     }
 
     pub(crate) fn has_rules(&self) -> bool {

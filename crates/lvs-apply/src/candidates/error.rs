@@ -19,9 +19,16 @@ pub(crate) enum CandidateError {
     )]
     DropIn,
     #[error(
-        "the options name no rules file\nhelp: give TCPCHECK_OPTIONS the option --rules with an absolute path"
+        "the options name no rules file\nhelp: give TCPCHECK_OPTIONS the option --rules with an absolute path, in a line without '#'"
     )]
     NoRulesFile,
+    #[error("this host has no files yet\nhelp: to write both, run: lvs-apply --edit both")]
+    NoFiles,
+    #[error(
+        "the templates are unchanged\n\
+         help: to set up this director, repeat the command, and remove the '#' before the rules and the options"
+    )]
+    UneditedTemplates,
     #[error("the options now name another rules file\nhelp: install both copies with --rules and --options")]
     MovedRulesFile,
     #[error("only one of --rules and --options can read standard input")]

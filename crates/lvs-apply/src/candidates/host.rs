@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 
 use lvs_core::compatibility::Compatibility;
 use lvs_core::runtime::config::DEFAULT_PATH;
-use lvs_protocol::options_file::{Daemon, Presence, value_in, words, words_in};
+use lvs_protocol::config_source::DEFAULT_RULES_FILE;
+use lvs_protocol::options_file::{Daemon, PATH, Presence, value_in, words, words_in};
 
 use super::CandidateError;
 
@@ -44,6 +45,11 @@ pub(super) fn rules_file(new_options: Option<&[u8]>) -> Result<Option<PathBuf>, 
     // Only the running daemon knows what a relative path or a shell variable stands for.
     let named = value_in(&options_of(Daemon::Tcpcheck), "--rules").map(PathBuf::from);
     Ok(named.filter(|path| path.is_absolute()).or(running_rules))
+}
+
+/// Returns true if neither the options file nor the default rules file exists.
+pub(super) fn lacks_both_files() -> bool {
+    [PATH, DEFAULT_RULES_FILE].iter().all(|path| matches!(Path::new(path).try_exists(), Ok(false)))
 }
 
 /// Returns true if `--edit` and `--rules` work on this host.

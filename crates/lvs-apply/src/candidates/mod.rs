@@ -1,8 +1,8 @@
 //! The files of `--edit`, `--rules` and `--options`, which are tested as private copies and only then installed.
 //!
 //! `host` finds where they belong, and `copies` takes them from the `args` or the `editor`, which also shows
-//! `annotations`. Each copy has its `provenance`. `install` replaces the installed files, and keeps a `journal` while only
-//! one of them is new.
+//! `annotations`, or `templates` on a new director. Each copy has its `provenance`. `install` replaces the installed files,
+//! and keeps a `journal` while only one of them is new.
 
 mod annotations;
 mod args;
@@ -13,6 +13,7 @@ mod host;
 mod install;
 pub(crate) mod journal;
 mod provenance;
+mod templates;
 
 pub(crate) use args::Sources;
 pub(crate) use copies::Candidates;
