@@ -43,6 +43,13 @@ quietly() { # COMMAND...: shows its output only if it fails
 
 running_table() { ipvsctl export --format rules --own; }
 
+# Prints each word of VRRPD_OPTIONS, which may span several lines.
+vrrpd_words() {
+  { cat /etc/default/lvs-tools 2>/dev/null || true; } |
+    awk '/^[ \t]*[A-Za-z_0-9]+=/ { is_inside = /^[ \t]*VRRPD_OPTIONS=/ } is_inside && !/^[ \t]*[#;]/' |
+    tr -s "[:space:]=\"'\\\\" '\n'
+}
+
 # Prints one line for each rule, drain, evacuation and option, for a rules file
 # with edits that are not loaded, and for different VIPs. Each line begins with
 # its kind.
@@ -53,9 +60,7 @@ describe() {
   status_strings drains | sed 's/^/drain /'
   status_strings evacuated | sed 's/^/evacuation /'
   status_strings check_options | sed 's/^/option tcpcheck /'
-  { grep -s ^VRRPD_OPTIONS= /etc/default/lvs-tools || true; } |
-    { grep -oE -- "--vip[ =]+[^ \"']+" || true; } |
-    sed -E 's/[ =]+/=/; s/^/option vrrpd /'
+  vrrpd_words | awk 'previous == "--vip" { print "option vrrpd --vip=" $0 } { previous = $0 }'
   if [[ $(tcpcheck status --json) = *'"changed_on_disk": true'* ]]; then
     echo "edited $(rules_file)"
   fi

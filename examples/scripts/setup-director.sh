@@ -30,6 +30,17 @@ fail() {
   echo "setup-director.sh: $1" >&2
   exit 2
 }
+assigns() { grep -qs "^[[:blank:]]*$1=" $options; } # VARIABLE
+append() { # LINE
+  # The last line may lack its newline.
+  [ ! -s $options ] || [ -z "$(tail -c1 $options)" ] || echo >>$options
+  echo "$1" >>$options
+}
+# The start of a sed script that skips all but the lines of VRRPD_OPTIONS. The
+# hold space has the latest assignment.
+only_vrrpd='/^\s*\w+=/h; x; /^\s*VRRPD_OPTIONS=/!{x;b}; x; /^\s*[#;]/b'
+value="[^[:space:]\"'\\]+"
+
 [[ $* != *--fail-open* ]] || fail "$usage"
 ip link show dev "$interface" >/dev/null || fail "'ip link' lists the interfaces"
 [[ $# = 1 || $priority =~ ^[1-9][0-9]{0,2}$ && $priority -le 255 ]] ||
@@ -37,23 +48,23 @@ ip link show dev "$interface" >/dev/null || fail "'ip link' lists the interfaces
 if systemctl -q is-active keepalived; then
   fail 'this would stop keepalived.service; disable and stop it first'
 fi
-if grep -qs ^VRRPD_OPTIONS= $options || systemctl -q is-active vrrpd; then
+if assigns VRRPD_OPTIONS || systemctl -q is-active vrrpd; then
   for name in --interface ${priority:+--priority}; do
-    grep -qs "^VRRPD_OPTIONS=.*$name" $options ||
-      fail "vrrpd is already set up, but without $name in $options"
+    [ "$(sed -nE "$only_vrrpd; /${name}[[:blank:]=]+$value/p" $options 2>/dev/null)" ] ||
+      fail "vrrpd is already set up, but no line of $options has $name and its value"
   done
 fi
-if [ "$fail_open" ] && grep -qs ^TCPCHECK_OPTIONS= $options; then
+if [ "$fail_open" ] && assigns TCPCHECK_OPTIONS; then
   grep -q '^[^#]*--fail-open' $options ||
     fail "tcpcheck is already set up; add --fail-open with: lvs-apply --edit options"
 fi
 
 mkdir -p /etc/lvs /etc/default
-if ! grep -qs ^TCPCHECK_OPTIONS= $options; then
+if ! assigns TCPCHECK_OPTIONS; then
   [ -s /etc/lvs/rules ] || echo "$rules" >/etc/lvs/rules
-  echo "TCPCHECK_OPTIONS=\"--rules /etc/lvs/rules $checks\"" >>$options
+  append "TCPCHECK_OPTIONS=\"--rules /etc/lvs/rules $checks\""
 fi
-if ! grep -q ^VRRPD_OPTIONS= $options; then
+if ! assigns VRRPD_OPTIONS; then
   vrrp="--interface $interface --vrid 51"
   if [ "$priority" ]; then
     vrrp+=" --priority $priority --vip $vip"
@@ -62,13 +73,12 @@ if ! grep -q ^VRRPD_OPTIONS= $options; then
   fi
   vrrp+=' --follow-checks --sync-connections'
   [ ! -e /etc/lvs/password ] || vrrp+=' --password-file /etc/lvs/password'
-  echo "VRRPD_OPTIONS=\"$vrrp\"" >>$options
+  append "VRRPD_OPTIONS=\"$vrrp\""
 fi
 
-edit="/^VRRPD_OPTIONS=/ {
-  s/(--interface[ =]+)[^ \"']+/\1$interface/
-  s/(--priority[ =]+)([0-9]+)/\1${priority:-\\2}/
-}"
+edit="$only_vrrpd
+  s/(--interface[[:blank:]=]+)$value/\1$interface/
+  s/(--priority[[:blank:]=]+)([0-9]+)/\1${priority:-\\2}/"
 if [ "$(sed -E "$edit" $options)" != "$(cat $options)" ]; then
   systemctl stop vrrpd
   sed -i -E "$edit" $options

@@ -12,9 +12,10 @@ use lvs_core::runtime::cli::BraceTolerance;
 pub(crate) struct Extra(Vec<String>);
 
 impl Extra {
-    /// Splits the value of `variable` as a shell would.
+    /// Splits the value of `variable` as a shell would. As for systemd, a carriage return is white space.
     pub(super) fn parse(variable: &str, value: Option<OsString>) -> io::Result<Self> {
-        let words = value.unwrap_or_default().to_str().and_then(shlex::split);
+        let words =
+            value.unwrap_or_default().to_str().and_then(|text| shlex::split(&text.replace('\r', " ")));
         words
             .map(Self)
             .ok_or_else(|| io::Error::other(format!("{variable} has an unclosed quote or is not UTF-8")))

@@ -296,5 +296,12 @@ fn setup_without_a_priority_writes_the_readmes_options_and_keeps_an_earlier_prio
     let (_, preferred) = setup("ens192 110");
     assert!(preferred.contains("--priority 110") && !preferred.contains("--nopreempt"), "{preferred}");
     assert_eq!(setup("ens192 90 --fail-open"), (2, preferred.clone()), "the option comes first");
-    assert_eq!(setup("ens192"), (0, preferred));
+    assert_eq!(setup("ens192"), (0, preferred.clone()));
+
+    let several_lines = preferred.replace(" --", "\r\n\t--").replace("ens192", "eth9");
+    host.write("/etc/default/lvs-tools", &several_lines);
+    assert_eq!(setup("ens192 90"), (0, several_lines.replace("eth9", "ens192").replace("y 110", "y 90")));
+
+    host.write("/etc/default/lvs-tools", twin.lines().next().expect("a line"));
+    assert_eq!(setup("ens192"), (0, twin), "the last line had no newline");
 }

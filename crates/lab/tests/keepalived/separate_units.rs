@@ -6,7 +6,7 @@ use lab::{Host, SECONDS, bin, wait};
 use lvs_protocol::options_file::{Daemon, PATH, words_in};
 
 /// Options files, in which `@` stands for the variable.
-const FILES: [&str; 10] = [
+const FILES: [&str; 15] = [
     "@=first\n  @ = a  'b c' \"d e\" \n#@=comment\n;@=comment\nexport @=shell\nno assignment\n",
     "@=\"a \\\n  b\\\nc\n d\"\n",
     "@=a \\\n b\\ c\\\\ d # comment",
@@ -17,6 +17,11 @@ const FILES: [&str; 10] = [
     "@=\"a\nOTHER=\"b c\"\n",
     "OTHER=\"a\n@=\"b c\"\n",
     "@=a\n@=\n",
+    "@=\"a\r\n  b\r\n\tc\td\"\r\n",
+    "@=\"a \t\n  b\" \t\n",
+    "@=\"a \\\r\n  b \\ \n  c\"",
+    "\u{feff}@=\"a\n  b\"\n",
+    "\u{feff}# comment\n@=\"a\n# b\n  c\"\n",
 ];
 
 #[track_caller]

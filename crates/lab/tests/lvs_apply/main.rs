@@ -15,6 +15,7 @@ mod obstacles;
 mod paths;
 mod released_json;
 mod run;
+mod saved_options;
 mod slips;
 mod strict;
 mod unsaved_edits;

@@ -123,8 +123,9 @@ fn typo_in_the_options_does_not_stop_a_copy() {
     let (from, _first) = director(&web(&[(1, 1), (2, 2)]), "");
     let (to, _second) = director(&web(&[(1, 1)]), "");
     for (site, vip) in [(&from, "10.0.0.100"), (&to, "10.0.0.99")] {
-        let options =
-            format!("TCPCHECK_OPTIONS=\"--rules {FILE} --intervall 1\nVRRPD_OPTIONS=\"--vip {vip}\"\n");
+        let options = format!(
+            "TCPCHECK_OPTIONS=\"--rules {FILE} --intervall 1\nVRRPD_OPTIONS=\"--v3\r\n\t--vip\t{vip}\r\n\"\n"
+        );
         site.director.ok("mkdir -p /etc/default");
         site.director.write("/etc/default/lvs-tools", &options);
     }

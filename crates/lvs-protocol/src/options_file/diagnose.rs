@@ -43,6 +43,9 @@ impl Variable {
     fn why_ignored(&self, word: &Word) -> String {
         if word.text.starts_with("export") {
             "systemd ignores a line that starts with 'export'; remove that word".to_owned()
+        } else if word.text.starts_with('\u{feff}') {
+            "systemd ignores a line that starts with a byte order mark; save the file as UTF-8 without BOM"
+                .to_owned()
         } else if word.text.contains('=') {
             "this line is part of the previous value; add the closing quote there".to_owned()
         } else {

@@ -64,7 +64,7 @@ fn error_names_the_line_and_the_fix() {
         ("@=\"--interface e\nTCPCHECK_OPTIONS=\"--via vip\"", "f:1:1:", "closing quote"),
         ("TCPCHECK_OPTIONS=\"--via vip\n@=\"--interface e\"", "f:2:1:", "closing quote"),
         ("VRRP_OPTIONS=--interface e", "f:1:1:", "write VRRPD_OPTIONS"),
-        ("\u{feff}@=--interface e", "f:1:1:", "u{feff}"),
+        ("\u{feff}@=--interface e", "f:1:1:", "byte order mark"),
     ] {
         let error = errors(text);
         assert!(error.starts_with(place) && error.contains(fix), "{text}: {error}");
