@@ -166,6 +166,34 @@ fn check_that_would_become_unused_is_refused_before_the_installation() {
 }
 
 #[test]
+fn setting_of_one_service_is_named_and_must_have_its_service() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    copy_both(host, INSTALLED, CANDIDATES);
+
+    edit(host, CANDIDATES[1], "--via vip", "--via vip --timeout 10.0.0.111:81=8s");
+    leaves_etc_alone(host, || cluster.leaves_alone(BOTH_CANDIDATES, "refused")).has_test(
+        "failed",
+        "checks",
+        "--timeout 10.0.0.111:81=8s",
+    );
+
+    edit(host, CANDIDATES[1], ":81=8s", ":80=8s --timeout 10.0.0.111:80/tcp=9s");
+    leaves_etc_alone(host, || cluster.leaves_alone(BOTH_CANDIDATES, "invalid"));
+
+    edit(
+        host,
+        CANDIDATES[1],
+        "--timeout 10.0.0.111:80/tcp=9s",
+        "--reset-after 30s --reset-after 10.0.0.111:80=0",
+    );
+    lvs_apply(host, BOTH_CANDIDATES, "applied")
+        .lists("changes", &["--reset-after of 10.0.0.111:80 unset to 0"]);
+    let options = host.tcpcheck_status().compared.expect("the compared options").check_options;
+    assert!(options.contains(&"--timeout=10.0.0.111:80=8s".to_owned()), "{options:?}");
+}
+
+#[test]
 fn dry_run_names_a_file_that_differs_only_in_comments() {
     let cluster = Cluster::running(Setup::Recommended);
     let host = &cluster.master.host;

@@ -16,6 +16,7 @@ mod reload_result;
 mod reset_after;
 mod rules_file;
 mod save;
+mod service_settings;
 mod site;
 mod stopped_daemon;
 mod vip_probes;

@@ -99,7 +99,8 @@ fn print_failure_policy(policy: FailurePolicy, prefix: &str, out: &mut impl Writ
         )?;
     }
     if let Some(time) = policy.reset_after {
-        writeln!(out, "{prefix}reset: a failed server loses its connections after at most {time:?}")?;
+        let when = if time.is_zero() { "at once".to_owned() } else { format!("after at most {time:?}") };
+        writeln!(out, "{prefix}reset: a failed server loses its connections {when}")?;
     }
     Ok(())
 }
