@@ -96,7 +96,7 @@ impl<A: Application> Site<A> {
 
 /// Gives a new director the services and options of a row of the manual's table.
 fn configure(director: &Host, recipe: &str, vips: &BTreeSet<IpAddr>) {
-    let [services, options, reset_after] = table_row("checks", recipe).try_into().expect("three cells");
+    let [services, options] = table_row("checks", recipe).try_into().expect("two cells");
     for line in quoted(&services) {
         director.ok(&format!("ipvsctl {line}"));
         let service = line.split(' ').collect::<Vec<_>>()[1..3].join(" ");
@@ -105,8 +105,7 @@ fn configure(director: &Host, recipe: &str, vips: &BTreeSet<IpAddr>) {
         }
     }
     director.ok("ipvsctl save");
-    let mut tcpcheck = vec!["--rules /etc/lvs/rules --via vip --interval 1s --reset-after"];
-    tcpcheck.extend(quoted(&reset_after));
+    let mut tcpcheck = vec!["--rules /etc/lvs/rules --via vip --interval 1s --reset-after 30s"];
     tcpcheck.extend(quoted(&options));
     let vips = Vec::from_iter(vips.iter().map(|vip| format!("--vip {vip}"))).join(" ");
     let vrrpd = format!("--interface ens192 --vrid 51 {vips} --nopreempt --follow-checks --sync-connections");
@@ -205,7 +204,7 @@ fn two_web_sites() {
 fn retired_vip_leaves_the_other_site_running() {
     let site = Site::<TwoSites>::start("Two web sites");
     let director = &site.director;
-    let editor = "sed -Ei '/^-.*192.168.15.112/d; s/--(vip|check) 192.168.15.112[^ ]* //'";
+    let editor = "sed -Ei '/^-.*192.168.15.112/d; s/ --(vip|check|check-status) 192.168.15.112[^ \\\"]*//g'";
     follow(director, &format!("EDITOR=\"{editor}\" {}", block("operating#retire-a-vip:1")));
     assert!(!director.holds("192.168.15.112"));
     for server in &site.servers {

@@ -1,4 +1,4 @@
-//! A server's application. It sends its name to clients, serves a health page, and records all other connections.
+//! A server's application. It sends its name to clients, serves a health page or SMTP, and records all other connections.
 //!
 //! It is a single thread of the test, because starting a process or a thread is slow on the test kernel.
 
@@ -16,9 +16,12 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
 use crate::clients::is_client;
 
+const SMTP_PORT: u16 = 25;
+
 /// A connection that did not come from a client.
 pub(crate) struct Check {
     pub(crate) source: IpAddr,
+    pub(crate) port: u16,
     pub(crate) has_request: bool,
 }
 
@@ -69,7 +72,7 @@ impl Drop for Application {
 struct Server {
     name: String,
     listeners: Vec<TcpListener>,
-    /// The checks that have neither sent a request nor disconnected.
+    /// The checks that have neither sent their last request nor disconnected.
     pending: Vec<(TcpStream, IpAddr)>,
     is_healthy: Arc<AtomicBool>,
     checks: Sender<Check>,
@@ -99,21 +102,41 @@ impl Server {
     fn accept(&mut self, index: usize) {
         let (mut stream, peer) = self.listeners[index].accept().expect("a connection");
         if !is_client(peer.ip()) {
+            if port_of(&stream) == SMTP_PORT {
+                let greeting =
+                    if self.is_healthy.load(Ordering::Relaxed) { "220 ready" } else { "421 unavailable" };
+                reply(&mut stream, &format!("{greeting}\r\n"));
+            }
             self.pending.push((stream, peer.ip()));
         } else if self.is_healthy.load(Ordering::Relaxed) {
-            // The client reports a missing response.
-            let _ = stream.write_all(self.name.as_bytes());
+            reply(&mut stream, &self.name);
         }
     }
 
     fn respond(&mut self, index: usize) {
         let (mut stream, source) = self.pending.swap_remove(index);
-        let has_request = stream.read(&mut [0; 1024]).is_ok_and(|length| length > 0);
-        self.checks.send(Check { source, has_request }).expect("the receiver outlives this thread");
-        if has_request {
+        let (port, mut request) = (port_of(&stream), [0; 1024]);
+        let has_request = stream.read(&mut request).is_ok_and(|length| length > 0);
+        if request.starts_with(b"HELO") {
+            reply(&mut stream, "250 hello\r\n");
+            return self.pending.push((stream, source));
+        }
+
+        self.checks.send(Check { source, port, has_request }).expect("the receiver outlives this thread");
+        if request.starts_with(b"QUIT") {
+            reply(&mut stream, "221 closing\r\n");
+        } else if has_request {
             let status = if self.is_healthy.load(Ordering::Relaxed) { "200 OK" } else { "503 Unavailable" };
-            // tcpcheck reports a missing response.
-            let _ = stream.write_all(format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\n\r\n").as_bytes());
+            reply(&mut stream, &format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\n\r\n"));
         }
     }
+}
+
+fn port_of(stream: &TcpStream) -> u16 {
+    stream.local_addr().expect("a bound socket").port()
+}
+
+fn reply(stream: &mut TcpStream, text: &str) {
+    // The client or tcpcheck reports a missing response.
+    let _ = stream.write_all(text.as_bytes());
 }

@@ -147,14 +147,17 @@ impl Event {
     }
 }
 
-/// Reports whether any application gets more than one check per director and interval, or another kind of check.
+/// Reports whether any application gets more than one check per director, port and interval, or another kind of check.
 fn watch_checks(site: &mut Site) -> &'static str {
     take_checks(site);
     site.settle();
     let expects_request = site.setup.health_port.is_some();
     for checks in take_checks(site) {
         for check in &checks {
-            let from_same_source = checks.iter().filter(|other| other.source == check.source).count();
+            let from_same_source = checks
+                .iter()
+                .filter(|other| (other.source, other.port) == (check.source, check.port))
+                .count();
             // Each end of the period may add a check.
             if check.has_request != expects_request || from_same_source > SETTLE_INTERVALS + 2 {
                 return "extra connections";

@@ -112,6 +112,11 @@ fn database() {
 }
 
 #[test]
+fn several_services() {
+    verify(&Setup::several_services());
+}
+
+#[test]
 fn priorities() {
     verify(&Setup::priorities());
 }

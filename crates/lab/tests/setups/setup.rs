@@ -1,6 +1,7 @@
 //! The setups: their machines, files and options.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use lab::SECONDS;
@@ -14,6 +15,15 @@ use lab::fixtures::readme_setup::{
 
 const DEFAULT_TIMEOUT_SECONDS: usize = 3;
 const CHECK_ATTEMPTS: usize = 3;
+
+/// The files of the manual's complete site, with HTTP in place of HTTPS.
+static COMPLETE_SITE: LazyLock<[String; 2]> = LazyLock::new(|| {
+    [1, 2].map(|number| {
+        block(&format!("checks#run-several-services:{number}"))
+            .replace(":443", ":80")
+            .replace("https:", "http:")
+    })
+});
 
 /// A machine's name, and the last part of its addresses.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,6 +81,22 @@ pub(crate) struct Service {
 impl Service {
     fn new(port: u16, servers: &[Node]) -> Self {
         Self { port, servers: servers.to_vec(), scheduling: "rr" }
+    }
+
+    /// Reads the services of a rules file in which each is followed by its servers.
+    fn all_in(rules: &'static str) -> Vec<Self> {
+        let mut services: Vec<Self> = Vec::new();
+        for line in rules.lines().filter(|line| !line.is_empty()) {
+            if let Some((_, scheduling)) = line.split_once(" -s ") {
+                let port = between(line, ":", " ").parse().expect("a port");
+                services.push(Self { port, servers: Vec::new(), scheduling });
+            } else {
+                let address = between(line, " -r ", " -g");
+                let server = [S1, S2, S3, S4].into_iter().find(|node| node.ipv4().to_string() == address);
+                services.last_mut().expect("a service").servers.push(server.expect("a server of the lab"));
+            }
+        }
+        services
     }
 }
 
@@ -179,6 +205,19 @@ impl Setup {
         }
     }
 
+    /// The complete site of checks.md, whose services have settings of their own.
+    pub(crate) fn several_services() -> Self {
+        let [rules, options] = &*COMPLETE_SITE;
+        Self {
+            name: "several_services",
+            services: Service::all_in(rules),
+            tcpcheck_options: between(options, "TCPCHECK_OPTIONS=\"", "\"").to_owned(),
+            vrrpd_options: between(options, "VRRPD_OPTIONS=\"", "\"").to_owned(),
+            health_port: Some(9200),
+            ..Self::twins()
+        }
+    }
+
     pub(crate) fn priorities() -> Self {
         Self {
             name: "priorities",
@@ -274,22 +313,37 @@ impl Setup {
         self.tcpcheck_options.contains("--reset-after") || self.tcpcheck_options.contains(FAIL_OPEN_OPTIONS)
     }
 
-    /// Returns how many check intervals longer a silent server stays in service than with `--timeout 1s`.
+    /// Returns how many check intervals longer a silent server stays in service than with an interval and a timeout of 1 s.
     pub(crate) fn extra_timeout_intervals(&self) -> usize {
         if self.kind != Kind::Rules {
             return 0;
         }
 
-        let mut seconds = DEFAULT_TIMEOUT_SECONDS;
-        if self.tcpcheck_options.contains("--timeout") {
-            seconds = between(&self.tcpcheck_options, "--timeout ", "s").parse().expect("whole seconds");
+        let timeout = self.longest_seconds("--timeout ").unwrap_or(DEFAULT_TIMEOUT_SECONDS);
+        CHECK_ATTEMPTS * (timeout - 1)
+            + self.longest_seconds("--interval ").map_or(0, |interval| interval - 1)
+    }
+
+    /// Returns the longest value of one of tcpcheck's options, for any service.
+    fn longest_seconds(&self, option: &str) -> Option<usize> {
+        let mut longest = None;
+        for rest in self.tcpcheck_options.split(option).skip(1) {
+            let value = between(rest, "", "s");
+            let seconds = value.split_once('=').map_or(value, |(_, seconds)| seconds);
+            longest = longest.max(Some(seconds.parse().expect("whole seconds")));
         }
-        CHECK_ATTEMPTS * (seconds - 1)
+        longest
     }
 
     /// Returns the machines that run the application. Events that affect one server take the first.
     pub(crate) fn servers(&self) -> Vec<Node> {
-        self.services.iter().flat_map(|service| service.servers.clone()).collect()
+        let mut servers = Vec::new();
+        for &server in self.services.iter().flat_map(|service| &service.servers) {
+            if !servers.contains(&server) {
+                servers.push(server);
+            }
+        }
+        servers
     }
 
     /// Returns a machine's address in the family of the VIP.
