@@ -71,6 +71,11 @@ impl Task {
         }
     }
 
+    /// Returns false if the check passes by getting no error until its timeout, so that its duration says nothing.
+    pub(crate) fn awaits_response(&self) -> bool {
+        !matches!(self, Self::Udp(udp) if udp.reply.is_none())
+    }
+
     /// Returns true if the check's outcomes can change the weights of its servers.
     pub(crate) fn sets_weights(&self) -> bool {
         match self {

@@ -14,6 +14,7 @@ pub(crate) mod misc;
 pub(crate) mod outcome;
 pub(crate) mod ping;
 mod read_available;
+pub(crate) mod response_times;
 pub(crate) mod schedule;
 pub mod smtp;
 pub(crate) mod tcp_attempt;

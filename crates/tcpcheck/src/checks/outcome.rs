@@ -95,6 +95,8 @@ pub(crate) enum Reason {
     SlowPage,
     /// An SMTP check connected, but got no reply within this time.
     SlowReply(Duration),
+    /// An attempt has waited for this long, which `--suspect-after` finds suspicious. It may still pass.
+    Overdue(Duration),
     /// The host does not answer ARP, or a router reports it as unreachable. For a missing route, see `NoRoute`.
     Unreachable,
     /// This host or a router has no route to the server.
@@ -182,7 +184,9 @@ impl Reason {
     pub(crate) fn code(&self) -> &'static str {
         match self {
             Self::Refused | Self::PortUnreachable => "refused",
-            Self::TimedOut | Self::Silent(_) | Self::SlowPage | Self::SlowReply(_) => "timeout",
+            Self::TimedOut | Self::Silent(_) | Self::SlowPage | Self::SlowReply(_) | Self::Overdue(_) => {
+                "timeout"
+            }
             Self::Unreachable | Self::NoRoute => "unreachable",
             Self::Reset => "reset",
             Self::Source => "source",
@@ -202,6 +206,7 @@ impl fmt::Display for Reason {
             Self::Silent(time) | Self::SlowReply(time) => {
                 write!(f, "no answer within {} s", time.as_secs_f64())
             }
+            Self::Overdue(time) => write!(f, "a check has waited for {:.2} s", time.as_secs_f64()),
             Self::Unreachable => f.write_str("host unreachable"),
             Self::NoRoute => {
                 f.write_str("network unreachable: this host, or a router on the way, has no route")

@@ -32,6 +32,8 @@ pub(crate) struct Options {
     pub quiescent: bool,
     /// How long a failed server stays in the table with weight 0.
     pub reset_after: PerService<Duration>,
+    /// How long an attempt may wait before its server gets no new clients.
+    pub suspect_after: PerService<Duration>,
     /// True if a failed server whose own weight is 0 stays in the table, so that ipvsadm can edit it.
     pub parks_idle_servers: bool,
     /// True if passed attempts close their connections with RST.
@@ -99,6 +101,7 @@ impl Options {
             fail_open,
             quiescent,
             ref reset_after,
+            ref suspect_after,
             via,
             jitter_percent: _,
             keeps_last_server: _,
@@ -118,6 +121,7 @@ impl Options {
         words.extend((fail_open == FailOpen::On).then(|| "--fail-open".to_owned()));
         words.extend(quiescent.then(|| "--quiescent".to_owned()));
         words.extend(reset_after.compared("--reset-after", seconds));
+        words.extend(suspect_after.compared("--suspect-after", seconds));
         words
     }
 }
@@ -175,6 +179,7 @@ impl Default for Options {
             fail_open: FailOpen::Unavailable,
             quiescent: false,
             reset_after: PerService::default(),
+            suspect_after: PerService::default(),
             parks_idle_servers: false,
             reset: false,
             via: Via::Rip,

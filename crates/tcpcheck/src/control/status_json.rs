@@ -76,7 +76,7 @@ fn server(
         weight: monitor.services()[id.vs as usize].manual_weight(id.rs).unwrap_or(health.effective(server)),
         drained: health.drained,
         removed: health.removed,
-        suspected: monitor.suspicion(id).filter(|_| health.suspected).map(ToString::to_string),
+        suspected: monitor.suspicion(id).filter(|_| health.suspected).map(|why| why.to_string()),
         kept: health.kept,
         since: ago(monitor.server(id).changed(), now),
         drained_for: health.drained.then(|| ago(monitor.server(id).drain_changed(), now)),

@@ -32,6 +32,9 @@ const RECOVERY: &str = "Failure and recovery";
 const TABLE: &str = "IPVS table";
 const MONITORING: &str = "Monitoring and control";
 
+/// The shortest `--suspect-after`. The daemon wakes up several times within that time while an attempt is open.
+const MIN_SUSPECT_AFTER: Duration = Duration::from_millis(10);
+
 /// The arguments of `tcpcheck watch`.
 #[derive(Clone, Debug, Args)]
 #[command(group = ArgGroup::new("table").args(["ipvs", "rules"]).multiple(true))]
@@ -99,6 +102,10 @@ pub(crate) struct WatchArgs {
     /// With --rules: while all servers of a service are slow or answer with an error, keep those that respond
     #[arg(long, requires = "rules", conflicts_with_all = ["config", "announce"], help_heading = RECOVERY)]
     pub fail_open: bool,
+    /// Give a server no new clients while its check has waited this long, and far longer than usual, if the others are quick
+    #[arg(long, value_name = "[SERVICE=]TIME", value_parser = suspect_time, requires = "table")]
+    #[arg(help_heading = RECOVERY, hide_short_help = true)]
+    pub suspect_after: Vec<Scoped<Duration>>,
     /// Disable passive failure detection: no fast probes, and only the configured checks take a server out
     /// [also: TCPCHECK_NO_SUSPICION=1]
     #[arg(long, help_heading = RECOVERY, hide_short_help = true)]
@@ -132,6 +139,12 @@ pub(crate) struct WatchArgs {
     pub metrics_listen: Option<SocketAddr>,
 }
 
+fn suspect_time(text: &str) -> anyhow::Result<Scoped<Duration>> {
+    let time = per_service::duration(text)?;
+    anyhow::ensure!(time.value >= MIN_SUSPECT_AFTER, "it must be at least {MIN_SUSPECT_AFTER:?}; try 500ms");
+    Ok(time)
+}
+
 impl WatchArgs {
     /// Sets the options that `--rules` implies.
     pub(crate) fn with_implied(mut self) -> Self {
@@ -156,12 +169,21 @@ impl WatchArgs {
             );
             return Some(Conflict { word: text.clone(), message });
         }
+
+        if !self.suspect_after.is_empty() && !self.uses_suspicion(std::env::var_os) {
+            let cause = if self.no_suspicion { "--no-suspicion" } else { "TCPCHECK_NO_SUSPICION=1" };
+            let message = format!("--suspect-after cannot be used with {cause}; remove one of them");
+            return Some(Conflict { word: "--suspect-after".to_owned(), message });
+        }
         self.per_service().conflict()
     }
 
     /// Returns the arguments of the options that have one value for each service.
     fn per_service(&self) -> Arguments<'_> {
-        self.checks.per_service().with("--reset-after", &self.reset_after)
+        self.checks
+            .per_service()
+            .with("--reset-after", &self.reset_after)
+            .with("--suspect-after", &self.suspect_after)
     }
 
     /// Returns the settings for a service that the configuration lacks.
@@ -278,6 +300,7 @@ impl WatchArgs {
             fail_open: self.fail_open(),
             quiescent: self.checks.quiescent,
             reset_after: PerService::new(&self.reset_after),
+            suspect_after: PerService::new(&self.suspect_after),
             parks_idle_servers: self.rules.is_some() && self.announce.is_none(),
             reset: self.close == Close::Rst,
             via: self.checks.via,
@@ -396,6 +419,25 @@ mod tests {
             assert!(Watch::try_parse_from(line.split_whitespace()).is_err(), "{line}");
         }
         assert!(compared(&format!("{reset} --share-drains")).contains("--share-drains"));
+    }
+
+    #[test]
+    fn suspect_after_needs_a_table_and_suspicion_and_is_compared() {
+        let parse = |options: &str| Watch::try_parse_from(format!("watch {options}").split(' '));
+        for options in
+            ["--suspect-after 1s", "--ipvs --suspect-after 0", "--ipvs --suspect-after fwmark:1=9ms"]
+        {
+            assert!(parse(options).is_err(), "{options}");
+        }
+        for (others, conflicts) in
+            [("--no-suspicion", true), ("--suspect-after 2s", true), ("--suspect-after fwmark:1=2s", false)]
+        {
+            let args = parse(&format!("--ipvs --suspect-after 1s {others}")).unwrap().args;
+            assert_eq!(args.conflict().is_some(), conflicts, "{others}");
+        }
+
+        let words = compared("--suspect-after fwmark:1=2 --suspect-after 500ms");
+        assert!(words.contains("--suspect-after=0.5s --suspect-after=fwmark:1=2s"), "{words}");
     }
 
     #[test]

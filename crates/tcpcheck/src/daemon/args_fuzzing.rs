@@ -26,13 +26,14 @@ const PREFIXES: [&str; 9] = [
     "10.0.0.8:80=",
 ];
 const TIMES: &[&str] = &["0", "1", "0.3", "500ms", "2m"];
-const OPTIONS: [(&str, &[&str]); 6] = [
+const OPTIONS: [(&str, &[&str]); 7] = [
     ("--check", &["http://:80/a?b=c", "dns:///example.com", ":81"]),
     ("--check-status", &["200-299", "401,200-399"]),
     ("--interval", TIMES),
     ("--timeout", TIMES),
     ("--retries", &["0", "2", "4294967295"]),
     ("--reset-after", TIMES),
+    ("--suspect-after", TIMES),
 ];
 
 /// Generates one option, which sometimes has stray text in its value.

@@ -13,7 +13,8 @@ use crate::config::build_checks::{ServerId, servers};
 use crate::config::options::{FailurePolicy, Options};
 use crate::config::service_names::name;
 use crate::config::zero_weight::StickyClients;
-use crate::monitor::{Monitor, SavedState};
+use crate::monitor::service::divert_suspects::ignores_client_identity;
+use crate::monitor::{Monitor, MonitoredService, SavedState};
 use crate::scale_out::announce_interface::announced_on;
 use crate::scale_out::by_vip::LocalVips;
 use crate::table::{HostState, WantedTable};
@@ -65,6 +66,7 @@ fn print_services(monitor: &Monitor, options: &Options, out: &mut impl Write) ->
             if policy != options.failure_policy(&[]) {
                 print_failure_policy(policy, "#   ", out)?;
             }
+            print_suspect_after(&monitor.services()[id.vs as usize], out)?;
             if monitor.is_deferred(id.vs as usize) {
                 writeln!(out, "#   enters the table once all of its checks have run")?;
             }
@@ -103,6 +105,22 @@ fn print_failure_policy(policy: FailurePolicy, prefix: &str, out: &mut impl Writ
         writeln!(out, "{prefix}reset: a failed server loses its connections {when}")?;
     }
     Ok(())
+}
+
+fn print_suspect_after(service: &MonitoredService, out: &mut impl Write) -> io::Result<()> {
+    let Some(time) = service.suspect_after() else { return Ok(()) };
+    if ignores_client_identity(service) {
+        writeln!(
+            out,
+            "#   suspect: a server whose check waits for {time:?}, and far longer than usual, gets no new clients"
+        )
+    } else {
+        writeln!(
+            out,
+            "#   suspect: --suspect-after has no effect with the scheduler {}",
+            *service.config().scheduler
+        )
+    }
 }
 
 fn checks(monitor: &Monitor, id: ServerId, server: &str, out: &mut impl Write) -> io::Result<()> {
@@ -186,8 +204,9 @@ mod tests {
             print(&args(flags), config, SavedState::default(), &Table::default(), &mut out).unwrap();
             String::from_utf8(out).unwrap()
         };
+        assert!(output("--ipvs --suspect-after 500ms").contains("a server whose check waits for 500ms"));
         let plain = output("");
-        assert!(!["hold", "slow", "brake"].iter().any(|word| plain.contains(word)), "{plain}");
+        assert!(!["hold", "slow", "brake", "suspect"].iter().any(|word| plain.contains(word)), "{plain}");
         let all = output("--hold-down 6s --hold-down-max 60s --slow-start 30s --brake 50");
         for words in [
             "# hold-down: 6s after the second outage, doubling each time, at most 60s\n",

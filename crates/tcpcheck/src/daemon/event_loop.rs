@@ -206,6 +206,7 @@ impl Daemon {
 
     fn engine_for(monitor: &Monitor, args: &WatchArgs) -> io::Result<Engine> {
         let mut engine = Engine::new(monitor.checks().count())?;
+        engine.waits.set_limit(monitor.shortest_suspect_after());
         engine.set_vips(all_vips(monitor.config()));
         engine.set_files(&monitor.files(), args.compatibility());
         engine.set_bird_socket(args.bird_socket.as_deref());

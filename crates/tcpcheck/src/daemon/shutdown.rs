@@ -16,6 +16,7 @@ use crate::table::{HostState, WantedTable};
 impl Daemon {
     /// Shuts down. The table stays unless `--clear-on-exit` or `lvs_flush_on_stop` is set, in which case `omega` applies too.
     pub(super) fn shut_down(&mut self) {
+        self.restore_overdue_servers(clock::now());
         self.store_outside_edits(clock::now());
         self.runtime.begin_shutdown("the daemon is shutting down and cannot reload");
         self.engine.terminate_commands();
@@ -52,6 +53,16 @@ impl Daemon {
             self.publish_nothing_served(clock::now());
         }
         self.notify.finish();
+    }
+
+    /// Gives the servers that `--suspect-after` has diverted their weights back. They have failed no check, but the next
+    /// daemon could not distinguish them from failed servers.
+    fn restore_overdue_servers(&mut self, now: Time) {
+        if self.monitor.has_overdue_server() {
+            self.monitor.forget_overdue_checks();
+            self.adopt_edits_before_write(None, now);
+            self.apply_changes(now);
+        }
     }
 
     /// Stores the edits of other programs that no resync has seen, because the next daemon would undo them. Unlike a

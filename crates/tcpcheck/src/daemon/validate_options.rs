@@ -65,6 +65,7 @@ impl DaemonOptions for WatchArgs {
                 | "fail-open"
                 | "reset-after"
                 | "share-drains"
+                | "suspect-after"
         )
     }
 }

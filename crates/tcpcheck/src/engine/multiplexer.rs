@@ -26,6 +26,7 @@ use crate::checks::tcp_attempt::Attempt;
 use crate::checks::via_vip::{self, FrameProbes};
 use crate::engine::concurrency_limit::DescriptorBudget;
 use crate::engine::timer_heap::Timers;
+use crate::engine::wait_clock::WaitClock;
 
 /// The first epoll token available for the caller's own descriptors.
 pub(crate) const FIRST_CALLER_TOKEN: u64 = 1 << 32;
@@ -60,6 +61,8 @@ pub(crate) struct Engine {
     pub(super) timers: Timers,
     /// When each attempt that has had no response yet becomes late. These timers do not end [`Self::run_once`].
     pub(super) handshake_timers: Timers,
+    /// How long each attempt in flight has waited. Its timers do not end [`Self::run_once`] either.
+    pub(crate) waits: WaitClock,
     pub(super) slots: Vec<Slot>,
     /// Checks whose connections were started and are not in the epoll set yet.
     pub(super) unwatched: Vec<u32>,
@@ -122,6 +125,7 @@ impl Engine {
             events: Vec::new(),
             timers: Timers::default(),
             handshake_timers: Timers::default(),
+            waits: WaitClock::default(),
             slots: Vec::with_capacity(checks),
             unwatched: Vec::new(),
             frame_probes: FrameProbes::default(),
@@ -355,6 +359,7 @@ impl Engine {
                 Running::Command(number) => self.commands.terminate(number, now),
             }
             self.handshake_timers.remove(check);
+            self.waits.stop(check);
             self.budget.release();
         }
     }

@@ -80,6 +80,7 @@ impl Engine {
         let slot = &mut self.slots[check as usize];
         slot.state = State::InFlight(attempt, now);
         self.handshake_timers.set(check, now + LATE_AFTER);
+        self.waits.start(check, now);
         self.budget.take();
         slot.timeout
     }

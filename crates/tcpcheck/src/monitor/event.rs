@@ -46,7 +46,7 @@ pub(crate) enum EventKind {
     Removed(ServerId, Endpoint),
     /// A drained real server was put back into service.
     Resumed(ServerId, Endpoint),
-    /// Passive detection diverts new clients from a real server. The flag is true if the service has persistence.
+    /// Passive detection or `--suspect-after` diverts new clients from a real server. The flag is true if the service has persistence.
     Suspected(ServerId, Endpoint, Reason, bool),
     /// A suspected real server got its weight back.
     Cleared(ServerId, Endpoint),

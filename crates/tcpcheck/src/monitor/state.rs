@@ -15,6 +15,7 @@ use crate::checks::Task;
 use crate::checks::attempt_history::AttemptHistory;
 use crate::checks::latency_histogram::Histogram;
 use crate::checks::outcome::{Reason, RequestedWeight};
+use crate::checks::response_times::ResponseTimes;
 use crate::checks::up_down_state::CheckState;
 use crate::checks::via_vip::VipTrust;
 use crate::config::build_checks::{CheckKey, ServerId};
@@ -58,6 +59,8 @@ pub(crate) struct MonitoredCheck {
     pub(super) has_witness: bool,
     /// Limits the fast probes that the attempts start.
     pub(super) history: AttemptHistory,
+    /// Present only if a service of the check has `--suspect-after`.
+    pub(super) response_times: Option<Box<ResponseTimes>>,
 }
 
 /// Tracks the health of all real servers and derives the desired IPVS table from it.
@@ -73,6 +76,8 @@ pub(crate) struct Monitor {
     pub(super) last_outcome_at: Time,
     pub(super) drains: DrainList,
     pub(super) sticky_policy: StickyPolicy,
+    /// The virtual servers that had an overdue real server when they were last settled.
+    pub(super) overdue_services: BTreeSet<u32>,
     /// True if the manual edits, kept servers or blocked probes of a virtual server have changed since the state file was written.
     pub(super) is_unsaved: bool,
     /// Services to remove with the next table update.

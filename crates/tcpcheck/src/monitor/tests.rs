@@ -10,6 +10,7 @@ mod fail_open;
 mod last_server;
 mod marking;
 mod metrics;
+mod overdue_checks;
 pub(crate) mod random_steps;
 mod reload;
 mod restart;

@@ -104,18 +104,22 @@ impl Detector {
     /// Returns when [`Self::tick`] should run next.
     pub(crate) fn deadline(&self, engine: &Engine) -> Time {
         let probes = self.series.iter().flatten().filter_map(|series| series.due);
-        probes.chain(engine.handshake_deadline()).fold(self.next_sample, Time::min)
+        probes
+            .chain(engine.handshake_deadline())
+            .chain(engine.waits.deadline())
+            .fold(self.next_sample, Time::min)
     }
 
-    /// Continues sampling and starts the probes that are due.
+    /// Continues sampling, reports the waits of open attempts, and starts the probes that are due.
     pub(crate) fn tick(&mut self, monitor: &mut Monitor, engine: &mut Engine, now: Time) {
         if self.next_sample <= now {
             self.sample(monitor);
             // A roll changes the sysctl, possibly during a diversion.
-            if self.series.iter().any(Option::is_some) {
+            if self.series.iter().any(Option::is_some) || monitor.has_overdue_server() {
                 monitor.set_keeps_bound_clients(keeps_bound_clients());
             }
         }
+        report_waits(monitor, engine, now);
         while let Some(check) = engine.pop_late_handshake(now) {
             let Some(history) = monitor.attempt_history(check) else { continue };
             history.record_late_handshake();
@@ -395,6 +399,17 @@ impl Detector {
                 series.due = series.due.map(|_| now);
             }
         }
+    }
+}
+
+/// Reports to the monitor how long the open attempts have waited.
+fn report_waits(monitor: &mut Monitor, engine: &mut Engine, now: Time) {
+    let mut has_new_suspect = false;
+    while let Some((check, waited)) = engine.waits.pop_wait(now) {
+        has_new_suspect |= monitor.observe_wait(check, waited);
+    }
+    if has_new_suspect {
+        monitor.set_keeps_bound_clients(keeps_bound_clients());
     }
 }
 

@@ -9,6 +9,8 @@
 //!    (`monitor::divert_suspects` and `monitor::capacity`).
 //! 5. Only the configured retries remove a server, and they start early only if they span a whole `delay_loop`.
 //!
+//! With `--suspect-after`, an overdue check makes its server a suspect too, without a probe (`monitor::check::overdue_checks`).
+//!
 //! [`detector`] runs these steps, with [`connection_counts`] as its input and
 //! [`sampling_rate`] as its CPU budget.
 //!

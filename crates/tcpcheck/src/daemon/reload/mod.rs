@@ -92,6 +92,7 @@ fn read(
     if let Some((new_args, options)) = new {
         (args.checks, args.fail_open) = (new_args.checks, new_args.fail_open);
         (args.reset_after, args.share_drains) = (new_args.reset_after, new_args.share_drains);
+        args.suspect_after = new_args.suspect_after;
         new_options = Some(Box::new((args.clone(), options)));
     }
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
@@ -208,9 +209,11 @@ impl Daemon {
         }
         self.monitor.set_fail_open(self.args.fail_open());
         self.monitor.set_reset_after(PerService::new(&self.args.reset_after));
+        self.monitor.set_suspect_after(PerService::new(&self.args.suspect_after));
         let commands = self.monitor.reload(next, self.seed, now);
         self.patient_checks.cancel_outdated(&commands, &self.monitor, &mut self.engine);
 
+        self.engine.waits.set_limit(self.monitor.shortest_suspect_after());
         self.engine.set_vips(all_vips(self.monitor.config()));
         self.engine.set_files(&self.monitor.files(), self.args.compatibility());
         self.engine.set_bfd_sessions(&self.monitor.bfd_sessions());

@@ -40,6 +40,12 @@ impl Monitor {
                 _ => {}
             }
         }
+
+        for command in &commands {
+            if let EngineCommand::Stop(number) = command {
+                self.forget_response_times(*number);
+            }
+        }
         commands
     }
 }

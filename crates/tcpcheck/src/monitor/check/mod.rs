@@ -3,6 +3,7 @@
 pub(super) mod attempts;
 mod changed_checks;
 pub(crate) mod ha_suspend;
+pub(super) mod overdue_checks;
 pub(super) mod patient_checks;
 pub(super) mod provisional_checks;
 pub(super) mod responses;

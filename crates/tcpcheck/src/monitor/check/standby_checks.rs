@@ -59,7 +59,7 @@ impl Monitor {
             };
             standby.is_idle = false;
             standby.state.continue_after_failure(was_up, since, now);
-            standby.suspicion = None;
+            (standby.suspicion, standby.response_times) = (None, None);
             standby.attempts.continue_after_probe();
             starts.push(EngineCommand::Start(number, now));
         }

@@ -215,6 +215,7 @@ impl Monitor {
             suspicion: None,
             has_witness: false,
             history: AttemptHistory::default(),
+            response_times: None,
         }
     }
 
@@ -250,7 +251,7 @@ impl Monitor {
         let mut services = Vec::with_capacity(keys.len());
         for (vs, keys) in (0..).zip(keys) {
             let quorum = quorum(vs, &keys);
-            services.push(MonitoredService::new(&self.config, vs, keys, quorum, &server));
+            services.push(MonitoredService::new(&self.config, vs, keys, &self.options, quorum, &server));
         }
         self.services = Services::new(services);
     }

@@ -72,6 +72,7 @@ impl Monitor {
         let suspended = std::mem::take(&mut self.suspended);
         self.deferred = DeferredServices::default();
         self.reset_timers.clear();
+        self.overdue_services.clear();
         let edits = self.manual_edits().map(|(op, weight)| (op.clone(), weight)).collect();
         let service_edits: Vec<_> = self.service_edits().cloned().collect();
         let on_trial: Vec<_> = self.services().iter().map(|service| self.is_on_trial(service)).collect();

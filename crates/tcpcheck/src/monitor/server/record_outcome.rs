@@ -27,6 +27,7 @@ impl Monitor {
     /// Records the outcome of an attempt. Returns what the daemon must do at once.
     pub(crate) fn observe(&mut self, check: u32, outcome: Outcome, now: Time) -> OutcomeEffects {
         let mut effects = OutcomeEffects::default();
+        self.record_response_time(check, &outcome);
         let Some(Some(watched)) = self.checks.get_mut(check as usize) else { return effects };
         let was_due = watched.state.due();
         let was_up = watched.state.is_up();

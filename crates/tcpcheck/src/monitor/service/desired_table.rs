@@ -44,6 +44,11 @@ impl Monitor {
             service.settle_quorum(&self.options, &mut self.events);
             let facts =
                 capacity::facts::collect(service, &self.checks, self.sticky_policy, self.last_outcome_at);
+            if facts.has_overdue_server() {
+                self.overdue_services.insert(service.index());
+            } else {
+                self.overdue_services.remove(&service.index());
+            }
             let decision = capacity::decide(&facts, &self.options);
             self.is_unsaved |= service.keep(&decision, &mut self.events);
             service.settle_peak(decision.is_in_peak, &self.drains);

@@ -1,4 +1,5 @@
-//! Rates the suspects that [`crate::passive`] reports, and gives weight 0 to those that [`super::capacity`] selects.
+//! Rates the suspects that [`crate::passive`] and [`overdue_checks`] report, and gives weight 0 to those that
+//! [`super::capacity`] selects.
 
 use std::time::Duration;
 
@@ -8,7 +9,9 @@ use lvs_core::time::Time;
 use crate::checks::Task;
 use crate::checks::attempt_history::AttemptHistory;
 use crate::checks::outcome::Reason;
+use crate::checks::response_times::Pace;
 use crate::config::build_checks::ServerId;
+use crate::monitor::check::overdue_checks;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::{Monitor, MonitoredCheck, MonitoredServer, MonitoredService};
 
@@ -16,10 +19,10 @@ use crate::monitor::{Monitor, MonitoredCheck, MonitoredServer, MonitoredService}
 /// given up by then.
 const LONG_SILENCE: Duration = Duration::from_secs(10);
 
-/// How certain it is that a suspect, a real server that failed a fast probe, is really down.
+/// How certain it is that a suspect, a real server that failed a fast probe or has an overdue check, is really down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Evidence {
-    /// The server has not responded for a short time, which a network gap or a full accept queue also causes.
+    /// The server has not responded for a short time, which a network gap, a full accept queue or a slow page also causes.
     Weak,
     /// The same, but another server responded at that time, so this director was not cut off.
     Witnessed,
@@ -58,7 +61,7 @@ pub(super) fn may_divert(
     weight: u64,
     sticky: StickyPolicy,
 ) -> bool {
-    let Some((_, evidence)) = suspicion(service.server(rs), checks) else { return false };
+    let Some((_, evidence)) = suspicion(service, rs, checks) else { return false };
     // A manual edit may have changed the scheduler or the persistence, on which the cost depends.
     if weight == 0 || !service.edits().services.is_empty() {
         return false;
@@ -70,7 +73,7 @@ pub(super) fn may_divert(
 
     let is_strong = evidence == Evidence::Strong;
     match vs.scheduler.as_str() {
-        "rr" | "wrr" | "lc" | "wlc" | "sed" | "nq" | "twos" => {
+        _ if ignores_client_identity(service) => {
             is_strong || vs.persistence.is_none() || sticky.keeps_bound_clients
         }
         // A director that returns from a network gap must hash like its peer, or it breaks the connections that began there.
@@ -81,6 +84,11 @@ pub(super) fn may_divert(
         // dh refuses the clients of a server with weight 0. With fo, a second server would be active beside the first.
         _ => false,
     }
+}
+
+/// Returns true if the scheduler does not map clients to servers, so that weight 0 moves none.
+pub(crate) fn ignores_client_identity(service: &MonitoredService) -> bool {
+    matches!(service.config().scheduler.as_str(), "rr" | "wrr" | "lc" | "wlc" | "sed" | "nq" | "twos")
 }
 
 /// Returns true if an `mh` service chooses a server for each connection, so that no client relies on returning to one.
@@ -171,6 +179,9 @@ impl Monitor {
         for id in suspected.flat_map(|check| &check.servers) {
             self.services.edit(id.vs);
         }
+        for vs in &self.overdue_services {
+            self.services.edit(*vs);
+        }
     }
 
     /// Makes the next regular attempt of a check due now, if its schedule allows that. Returns true if it did.
@@ -180,9 +191,9 @@ impl Monitor {
         running.is_some_and(|check| check.state.start_retries_early(now))
     }
 
-    /// Returns why a real server failed a fast probe of passive failure detection, if it did.
-    pub(crate) fn suspicion(&self, id: ServerId) -> Option<&Reason> {
-        suspicion(self.server(id), &self.checks).map(|(reason, _)| reason)
+    /// Returns why a real server is a suspect, if it is one.
+    pub(crate) fn suspicion(&self, id: ServerId) -> Option<Reason> {
+        suspicion(&self.services[id.vs], id.rs, &self.checks).map(|(reason, _)| reason)
     }
 
     /// Iterates over the checks of a virtual server whose fast probes have failed.
@@ -192,8 +203,27 @@ impl Monitor {
     }
 }
 
+/// Returns why a real server is a suspect, and how certain that is.
+fn suspicion(
+    service: &MonitoredService,
+    rs: u32,
+    checks: &[Option<MonitoredCheck>],
+) -> Option<(Reason, Evidence)> {
+    if let Some((reason, evidence)) = failed_probe(service.server(rs), checks) {
+        return Some((reason.clone(), evidence));
+    }
+    match overdue_checks::pace(service, rs, checks)? {
+        Pace::Overdue(waited) => Some((Reason::Overdue(waited), Evidence::Weak)),
+        Pace::Quick | Pace::Slow => None,
+    }
+}
+
+pub(super) fn has_failed_probe(server: &MonitoredServer, checks: &[Option<MonitoredCheck>]) -> bool {
+    failed_probe(server, checks).is_some()
+}
+
 /// Returns the best reason and the strongest evidence among a real server's failed fast probes.
-fn suspicion<'c>(
+fn failed_probe<'c>(
     server: &MonitoredServer,
     checks: &'c [Option<MonitoredCheck>],
 ) -> Option<(&'c Reason, Evidence)> {
@@ -219,8 +249,8 @@ pub(in crate::monitor) fn apply(
         service.server_mut(rs).set_suspected(is_diverted);
         let id = ServerId { vs: service.index(), rs };
         let endpoint = *service.config().real_servers[rs as usize].endpoint;
-        let kind = match suspicion(service.server(rs), checks) {
-            Some((why, _)) if is_diverted => EventKind::Suspected(id, endpoint, why.clone(), has_persistence),
+        let kind = match suspicion(service, rs, checks) {
+            Some((why, _)) if is_diverted => EventKind::Suspected(id, endpoint, why, has_persistence),
             _ if service.server(rs).health().up => EventKind::Cleared(id, endpoint),
             // Going down has an event of its own.
             _ => continue,

@@ -3,7 +3,7 @@
 mod capacity;
 pub(super) mod deferred_mh_services;
 mod desired_table;
-pub(super) mod divert_suspects;
+pub(crate) mod divert_suspects;
 pub(crate) mod grace_period;
 pub(crate) mod manual_edits;
 pub(crate) mod quiescent;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use lvs_core::conf::Config;
 use lvs_core::conf::model::{RealServer, VirtualServer};
@@ -23,6 +24,7 @@ pub(crate) struct MonitoredService {
     /// The index of the virtual server in `config`.
     index: u32,
     keys: Vec<ServiceKey>,
+    suspect_after: Option<Duration>,
     quorum: Quorum,
     servers: Vec<MonitoredServer>,
     /// The indexes of the failed servers that stay in the table.
@@ -53,6 +55,7 @@ impl MonitoredService {
         config: &Arc<Config>,
         index: u32,
         keys: Vec<ServiceKey>,
+        options: &Options,
         quorum: Quorum,
         server: impl Fn(ServerId) -> MonitoredServer,
     ) -> Self {
@@ -64,6 +67,7 @@ impl MonitoredService {
         Self {
             config: Arc::clone(config),
             index,
+            suspect_after: options.suspect_after.get(&keys),
             keys,
             quorum,
             servers,
@@ -86,6 +90,11 @@ impl MonitoredService {
     /// Returns the IPVS services of the virtual server.
     pub(crate) fn keys(&self) -> &[ServiceKey] {
         &self.keys
+    }
+
+    /// Returns the virtual server's `--suspect-after`.
+    pub(crate) fn suspect_after(&self) -> Option<Duration> {
+        self.suspect_after
     }
 
     pub(crate) fn quorum(&self) -> Quorum {

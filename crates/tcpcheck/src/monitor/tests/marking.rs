@@ -15,6 +15,22 @@ fn play(fixture: &mut Fixture, step: Step) {
     random_steps::play(&mut fixture.monitor, step, unused, fixture.now);
 }
 
+fn compare_with_settling_all(text: &str, steps: Vec<Step>, options: &Options) -> Result<(), TestCaseError> {
+    let [mut marked, mut all] = [(); 2].map(|()| Fixture::start(text, &Table::default(), options.clone()));
+    for step in steps {
+        play(&mut marked, step.clone());
+        play(&mut all, step);
+        for vs in 0..all.monitor.services().len() {
+            all.monitor.services.edit(vs as u32);
+        }
+        marked.flush();
+        all.flush();
+        prop_assert_eq!(&marked.table, &all.table);
+        prop_assert_eq!(&marked.log, &all.log);
+    }
+    Ok(())
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Default::default() })]
 
@@ -32,17 +48,15 @@ proptest! {
         let options = Options { brake_percent, keeps_last_server, slow_start, compatibility, ..Options::default() };
         let fail_open = if keeps_last_server { fail_open } else { FailOpen::Unavailable };
         let options = Options { via, fail_open, may_ignore_probes: keeps_last_server, ..options };
-        let [mut marked, mut all] = [(); 2].map(|()| Fixture::start(&text, &Table::default(), options.clone()));
-        for step in steps {
-            play(&mut marked, step.clone());
-            play(&mut all, step);
-            for vs in 0..all.monitor.services().len() {
-                all.monitor.services.edit(vs as u32);
-            }
-            marked.flush();
-            all.flush();
-            prop_assert_eq!(&marked.table, &all.table);
-            prop_assert_eq!(&marked.log, &all.log);
-        }
+        compare_with_settling_all(&text, steps, &options)?;
+    }
+
+    #[test]
+    fn overdue_checks_mark_the_services_that_they_affect(
+        text in file(),
+        steps in prop::collection::vec(prop_oneof![3 => any_step(), 1 => (0..6u32).prop_map(Step::Delay)], 1..80),
+    ) {
+        let suspect_after = Some(Duration::from_millis(500)).into();
+        compare_with_settling_all(&text, steps, &Options { suspect_after, ..Options::default() })?;
     }
 }

@@ -11,6 +11,8 @@ use super::*;
 pub(crate) enum Step {
     Outcome(u32, Outcome),
     Probe(u32, Option<Reason>),
+    /// The open attempt of a check has waited for a second.
+    Delay(u32),
     Drain(u8, Option<DrainMode>),
     Roll(u8),
     Edit(String),
@@ -72,6 +74,7 @@ pub(crate) fn play(monitor: &mut Monitor, step: Step, unused: impl Fn(&ServiceKe
     match step {
         Step::Outcome(check, outcome) => drop(monitor.observe(check, outcome, now)),
         Step::Probe(check, reason) => monitor.set_suspicion(check, reason),
+        Step::Delay(check) => _ = monitor.observe_wait(check, Duration::from_secs(1)),
         Step::Drain(host, mode) => {
             let server = format!("10.0.0.{host}").parse().unwrap();
             let drains = mode.map(|mode| monitor.drains().clone().with(server, mode));

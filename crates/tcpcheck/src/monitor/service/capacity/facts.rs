@@ -4,8 +4,9 @@ use lvs_core::desired::ServerHealth;
 use lvs_core::time::Time;
 
 use super::FailOpenEffect;
-use crate::monitor::check::patient_checks;
+use crate::checks::response_times::Pace;
 use crate::monitor::check::responses::{Response, has_error, responds};
+use crate::monitor::check::{overdue_checks, patient_checks};
 use crate::monitor::server::real_server::Failure;
 use crate::monitor::server::steadiness::Recovery;
 use crate::monitor::service::divert_suspects::{self, StickyPolicy};
@@ -28,6 +29,8 @@ pub(in crate::monitor) struct ServerFacts {
     /// Its fields `kept` and `suspected` hold the previous decision.
     pub health: ServerHealth,
     pub configured_weight: u32,
+    /// The weight after manual edits, even if the server is down, or 0 if it is drained.
+    pub full_weight: u64,
     /// The weight after manual edits, or 0 if the server is down or drained.
     pub live_weight: u64,
     /// True if the previous table had the server in service.
@@ -53,8 +56,17 @@ pub(in crate::monitor) struct ServerFacts {
     pub recovery: Recovery,
     /// True if an earlier decision has qualified the server for `--fail-open`.
     pub is_qualified: bool,
-    /// True if the server failed a fast probe, and the evidence outweighs the cost of moving its clients.
+    /// How quickly the server answers its checks. `None` without `--suspect-after`.
+    pub pace: Option<Pace>,
+    pub has_failed_probe: bool,
+    /// True if the server failed a fast probe or is overdue, and the evidence outweighs the cost of moving its clients.
     pub may_divert: bool,
+}
+
+impl ServiceFacts {
+    pub(in crate::monitor) fn has_overdue_server(&self) -> bool {
+        self.servers.iter().any(|server| server.live_weight > 0 && server.pace.is_some_and(Pace::is_overdue))
+    }
 }
 
 pub(in crate::monitor) fn collect(
@@ -69,10 +81,12 @@ pub(in crate::monitor) fn collect(
             0 => 0,
             counted => service.manual_weight(id.rs).map_or(counted, u64::from),
         };
+        let full_weight = service.manual_weight(id.rs).or(server.health().weight).unwrap_or(*config.weight);
         servers.push(ServerFacts {
             index: id.rs,
             health: *server.health(),
             configured_weight: *config.weight,
+            full_weight: if server.health().drained { 0 } else { full_weight.into() },
             live_weight,
             serves: server.serves(),
             changed: server.changed(),
@@ -87,6 +101,8 @@ pub(in crate::monitor) fn collect(
             has_missed_patient_check: patient_checks::has_missed(server, checks),
             recovery: server.recovery(),
             is_qualified: server.is_qualified(),
+            pace: overdue_checks::pace(service, id.rs, checks),
+            has_failed_probe: divert_suspects::has_failed_probe(server, checks),
             may_divert: divert_suspects::may_divert(service, id.rs, checks, live_weight, sticky_policy),
         });
     }

@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use facts::{ServerFacts, ServiceFacts};
 use lvs_protocol::tcpcheck::Symptom;
 
+use crate::checks::response_times::Pace;
 use crate::config::options::{FailOpen, Options};
 
 /// The servers whose place in the table differs from the result of their checks, by their indexes.
@@ -93,12 +94,16 @@ fn brake(mut down: Vec<&ServerFacts>, max_removed: usize) -> BTreeSet<u32> {
 /// Returns at most `limit` suspects from which to divert new clients.
 ///
 /// At least half of the weight stays in service, so the other servers get at most twice their load. If the virtual
-/// server has a sorry server, enough weight stays to keep the quorum too.
+/// server has a sorry server, enough weight stays to keep the quorum too. A failed fast probe takes precedence over an overdue check.
 fn divert(service: &ServiceFacts, limit: usize) -> Vec<u32> {
     let total: u64 = service.servers.iter().map(|server| server.live_weight).sum();
     let mut spare = total.saturating_sub(total.div_ceil(2).max(service.sorry_threshold.into()));
     let mut suspects: Vec<_> = service.servers.iter().filter(|server| server.may_divert).collect();
-    suspects.sort_by_key(|server| !server.health.suspected);
+    if !is_mostly_quick(service) {
+        suspects.retain(|server| server.has_failed_probe);
+    }
+    suspects.sort_by_key(|server| (!server.has_failed_probe, !server.health.suspected));
+
     let mut diverted = Vec::new();
     for suspect in suspects {
         if diverted.len() < limit && suspect.live_weight <= spare {
@@ -107,4 +112,19 @@ fn divert(service: &ServiceFacts, limit: usize) -> Vec<u32> {
         }
     }
     diverted
+}
+
+/// Returns true if at least half of the weight answers within `--suspect-after`. Otherwise, an overdue server is more likely
+/// busy than hung, and the others cannot take its clients.
+///
+/// Failed servers count as slow, because a peak takes servers out.
+fn is_mostly_quick(service: &ServiceFacts) -> bool {
+    let (mut total, mut quick) = (0, 0);
+    for server in &service.servers {
+        total += server.full_weight;
+        if server.pace == Some(Pace::Quick) && !server.has_failed_probe {
+            quick += server.live_weight;
+        }
+    }
+    2 * quick >= total
 }
