@@ -19,5 +19,6 @@ mod save;
 mod service_settings;
 mod site;
 mod stopped_daemon;
+mod suspect_after;
 mod vip_probes;
 mod web_site;

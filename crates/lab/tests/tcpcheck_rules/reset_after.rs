@@ -11,7 +11,7 @@ use crate::site::{FILE, Site, web};
 use crate::web_site::{WATCH, WebSite, serve_pages};
 
 const SYSCTL: &str = "/proc/sys/net/ipv4/vs/expire_nodest_conn";
-const TEMPLATE_SYSCTL: &str = "/proc/sys/net/ipv4/vs/expire_quiescent_template";
+pub(crate) const TEMPLATE_SYSCTL: &str = "/proc/sys/net/ipv4/vs/expire_quiescent_template";
 const KEEPALIVED_CONF: &str = "
 virtual_server 10.0.0.100 80 {
     protocol TCP
@@ -41,7 +41,7 @@ fn expect_sysctls(host: &Host, expected: [bool; 2]) {
 }
 
 /// Returns a site whose director holds the VIP. With `is_sticky`, its service is persistent.
-fn site_with_vip(is_sticky: bool) -> WebSite {
+pub(crate) fn site_with_vip(is_sticky: bool) -> WebSite {
     let site = WebSite::new();
     site.director.ok("ip address add 10.0.0.100/32 dev ens192");
     if is_sticky {
@@ -51,7 +51,7 @@ fn site_with_vip(is_sticky: bool) -> WebSite {
 }
 
 /// Opens one connection to each server, from two clients.
-fn connect_to_both(site: &WebSite) -> (Host, [TcpStream; 2]) {
+pub(crate) fn connect_to_both(site: &WebSite) -> (Host, [TcpStream; 2]) {
     let other = site.lab.host("other", &["10.0.0.51/24"]);
     let connect = |host: &Host| host.on_net(|| TcpStream::connect("10.0.0.100:80").expect("a connection"));
     let pool = [connect(&site.client), connect(&other)];
@@ -75,7 +75,7 @@ fn request(mut stream: &TcpStream) -> io::Result<()> {
 }
 
 /// Sends a request on each connection, and returns the errors.
-fn errors(pool: &[TcpStream]) -> Vec<ErrorKind> {
+pub(crate) fn errors(pool: &[TcpStream]) -> Vec<ErrorKind> {
     pool.iter().filter_map(|stream| Some(request(stream).err()?.kind())).collect()
 }
 

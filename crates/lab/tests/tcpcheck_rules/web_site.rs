@@ -48,6 +48,11 @@ impl WebSite {
         &self.servers[last_byte - 1].0
     }
 
+    /// Returns the web server of a real server.
+    pub(crate) fn application(&self, last_byte: usize) -> &Daemon {
+        &self.servers[last_byte - 1].1
+    }
+
     pub(crate) fn fail_page(&self, server: usize) {
         self.server(server).write("/run/unhealthy", "");
     }
