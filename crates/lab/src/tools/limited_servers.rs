@@ -3,6 +3,7 @@
 //! All servers share one thread that works in ticks, because context switches are slow in user-mode Linux.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -20,6 +21,7 @@ pub const PAGE_BYTES: usize = 30_000;
 pub const RATE_PER_WORKER: u32 = 5;
 const TIME_PER_REQUEST: Duration = Duration::from_millis(1000 / RATE_PER_WORKER as u64);
 const SLOW_HEALTH_PAGE: Duration = Duration::from_millis(1500);
+const MAX_ERRATIC_MILLIS: u64 = 12_000;
 const TICK: Duration = Duration::from_millis(25);
 
 static PAGE: [u8; PAGE_BYTES] = {
@@ -47,6 +49,8 @@ pub enum Condition {
     HealthPageSlowFor(Ipv4Addr),
     /// The same, but only for one in this many checks of each director.
     HealthPageSlowEvery(u32),
+    /// Only the health page takes between 0 and 12 s longer, at random from this seed.
+    HealthPageErratic(u64),
     /// Every request gets 503.
     Unavailable,
     /// The kernel accepts connections, but no worker takes them.
@@ -186,6 +190,10 @@ impl Job {
             Condition::HealthPageSlow => SLOW_HEALTH_PAGE,
             Condition::HealthPageSlowFor(director) if director == source => SLOW_HEALTH_PAGE,
             Condition::HealthPageSlowEvery(period) if *count % period == 0 => SLOW_HEALTH_PAGE,
+            Condition::HealthPageErratic(seed) => {
+                let random = BuildHasherDefault::<DefaultHasher>::default().hash_one((seed, source, *count));
+                Duration::from_millis(random % MAX_ERRATIC_MILLIS)
+            }
             _ => Duration::ZERO,
         }
     }

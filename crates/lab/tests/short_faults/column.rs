@@ -1,7 +1,7 @@
 //! The columns of the table: what runs on the directors.
 
 use lab::fixtures::example_cluster::{Director, FILE, Side, VIP};
-use lab::fixtures::readme_setup::{RULES_FILE, readme_options, sticky_site_options};
+use lab::fixtures::readme_setup::{RULES_FILE, readme_options, sticky_site_options, with_suspect_option};
 use lab::fixtures::{programs, units};
 use lab::{Daemon, Host};
 
@@ -29,6 +29,12 @@ enum Software {
 impl Column {
     pub(crate) fn readme() -> Self {
         Self::from_options("readme", readme_options)
+    }
+
+    pub(crate) fn suspect_after() -> Self {
+        let tcpcheck = with_suspect_option(&readme_options("TCPCHECK_OPTIONS"));
+        let vrrpd = readme_options("VRRPD_OPTIONS");
+        Self { name: "suspect_after", software: Software::Daemons { tcpcheck, vrrpd } }
     }
 
     pub(crate) fn sticky_site() -> Self {

@@ -94,6 +94,11 @@ fn readme_is_no_worse_than_its_peers() {
 }
 
 #[test]
+fn suspect_after_is_no_worse_than_its_peers() {
+    verify_recommended(&Column::suspect_after());
+}
+
+#[test]
 fn sticky_site_is_no_worse_than_its_peers() {
     verify_recommended(&Column::sticky_site());
 }

@@ -4,7 +4,9 @@ use anyhow::{Context, Result};
 use clap::ValueEnum;
 use lab::fixtures::example_cluster::{Director, FILE, Side};
 use lab::fixtures::keep_alive_site::SERVERS;
-use lab::fixtures::readme_setup::{FAST_FAILOVER_SYSCTLS, RESET_SYSCTL, Variant, with_inhibit_on_failure};
+use lab::fixtures::readme_setup::{
+    FAST_FAILOVER_SYSCTLS, RESET_SYSCTL, Variant, with_inhibit_on_failure, with_suspect_option,
+};
 use lab::{Host, bin};
 use lvs_core::conf::{Config, Env, NoFiles, parse};
 
@@ -15,6 +17,8 @@ const DROP_IN: &str = "/etc/keepalived/keepalived";
 pub(crate) enum Program {
     /// vrrpd and tcpcheck
     Daemons,
+    /// The same with --suspect-after 500ms; not for a keepalived.conf
+    SuspectAfter,
     /// Our keepalived command
     DropIn,
     /// The original keepalived
@@ -25,7 +29,7 @@ pub(crate) enum Program {
 
 impl Program {
     pub(crate) fn is_ours(self) -> bool {
-        matches!(self, Self::Daemons | Self::DropIn)
+        matches!(self, Self::Daemons | Self::SuspectAfter | Self::DropIn)
     }
 }
 
@@ -81,8 +85,12 @@ impl Setup {
         if !self.sysctls.is_empty() {
             host.ok(&[&["sysctl", "-w"], self.sysctls].concat());
         }
-        if let (Some(variant), Program::Daemons) = (self.variant, program) {
-            return variant.start_director(host);
+        match (self.variant, program) {
+            (Some(variant), Program::Daemons) => return variant.start_director(host),
+            (Some(variant), Program::SuspectAfter) => {
+                return variant.start_director_with(host, with_suspect_option);
+            }
+            _ => {}
         }
 
         let mut text = self.text.clone();
@@ -98,6 +106,7 @@ impl Setup {
 
         let mut director = match program {
             Program::Daemons => Director::on(host, Side::Ours),
+            Program::SuspectAfter => panic!("suspect-after needs a named setup, such as readme"),
             Program::Keepalived | Program::TunedKeepalived => Director::on(host, Side::Peer),
             Program::DropIn => {
                 host.ok(&format!("ln -s {} {DROP_IN}", bin("vrrpd").display()));

@@ -14,6 +14,7 @@ pub(crate) enum Scenario {
     Peak,
     PagesFail,
     PagesSlow,
+    PageErratic,
     OneCrashes,
     ThreeCrash,
     ThreeFail,
@@ -44,6 +45,7 @@ impl Scenario {
             Self::PeakAddedServer => peak_with_added_server(&mut site),
             Self::PagesFail => fault(&mut site, 4, Condition::HealthPageFails, USUAL_LOAD, 30),
             Self::PagesSlow => fault(&mut site, 4, Condition::HealthPageSlow, USUAL_LOAD, 30),
+            Self::PageErratic => fault(&mut site, 1, Condition::HealthPageErratic(seed), 80, 40),
             Self::OneCrashes => fault(&mut site, 1, Condition::Crashed, 75, 45),
             Self::ThreeCrash => fault(&mut site, 3, Condition::Crashed, 20, 30),
             Self::ThreeFail => fault(&mut site, 3, Condition::Unavailable, 20, 30),
@@ -62,6 +64,8 @@ impl Scenario {
     fn settings(self) -> Settings {
         let mut settings = Settings::DEFAULT;
         match self {
+            // One server cannot carry the load alone.
+            Self::PageErratic => settings.server_count = 2,
             Self::PeakWlc => settings.scheduler = "wlc",
             Self::PeakPersistent => settings.variant = Variant::Persistent,
             Self::PeakPersistentTimeout => settings.variant = Variant::Sticky,
