@@ -19,6 +19,7 @@ use crate::control::services_json::running_services;
 use crate::control::settings_json::summarize;
 use crate::control::status_json::{mask_options, snapshot};
 use crate::control::{metrics, readiness};
+use crate::drain::drain_list::DrainList;
 use crate::passive::connection_counts::Counts;
 
 /// A client's request for the status.
@@ -74,10 +75,18 @@ impl Daemon {
                 self.drain(line, servers, mode, require_quorum)?
             }
             Request::BeginEvacuation(servers) => self.begin_evacuation(line, servers)?,
-            Request::FinishEvacuation(servers) => self.finish_evacuation(line, servers, Replace)?,
-            Request::FinishOwnEvacuation(servers) => self.finish_evacuation(line, servers, Keep)?,
-            Request::LeaveMarks(servers) => self.leave_marks(line, servers, Replace)?,
-            Request::LeaveOwnMarks(servers) => self.leave_marks(line, servers, Keep)?,
+            Request::FinishEvacuation(servers) => {
+                self.advance_evacuation(line, servers, DrainList::finish_evacuation, Replace)?
+            }
+            Request::FinishOwnEvacuation(servers) => {
+                self.advance_evacuation(line, servers, DrainList::finish_evacuation, Keep)?
+            }
+            Request::LeaveMarks(servers) => {
+                self.advance_evacuation(line, servers, DrainList::leave_marks, Replace)?
+            }
+            Request::LeaveOwnMarks(servers) => {
+                self.advance_evacuation(line, servers, DrainList::leave_marks, Keep)?
+            }
             Request::Resume(servers) => {
                 self.change_drains(line, &DrainRequest::new(monitor, servers, None, false)?)?
             }

@@ -26,28 +26,15 @@ impl Daemon {
         self.change_drains(line, &DrainRequest::begin_evacuation(&self.monitor, servers)?)
     }
 
-    /// Responds to `Request::FinishEvacuation` and `Request::FinishOwnEvacuation`.
-    pub(in crate::daemon) fn finish_evacuation(
+    /// Responds to the requests that record a step of an evacuation, such as `Request::LeaveMarks`.
+    pub(in crate::daemon) fn advance_evacuation(
         &mut self,
         line: &str,
         servers: Vec<Drained>,
+        step: fn(&mut DrainList, Drained) -> bool,
         effect: SharedEffect,
     ) -> Result<String> {
-        let request =
-            DrainRequest::finish_evacuation(&self.monitor, servers, DrainList::finish_evacuation, effect)?;
-        self.change_drains(line, &request)?;
-        Ok(String::new())
-    }
-
-    /// Responds to `Request::LeaveMarks` and `Request::LeaveOwnMarks`.
-    pub(in crate::daemon) fn leave_marks(
-        &mut self,
-        line: &str,
-        servers: Vec<Drained>,
-        effect: SharedEffect,
-    ) -> Result<String> {
-        let request =
-            DrainRequest::finish_evacuation(&self.monitor, servers, DrainList::leave_marks, effect)?;
+        let request = DrainRequest::finish_evacuation(&self.monitor, servers, step, effect)?;
         self.change_drains(line, &request)?;
         Ok(String::new())
     }
