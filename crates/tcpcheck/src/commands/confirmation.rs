@@ -133,8 +133,8 @@ pub(super) fn discover(daemon: &Client) -> Result<Option<Confirmations>> {
     let deadline = clock::now() + TIMEOUT;
     loop {
         let Some(state) = daemon.confirmations()? else { return Ok(None) };
-        let has_heard = state.directors.iter().any(|other| other.missing.is_some());
-        if has_heard || !state.is_starting || clock::now() >= deadline {
+        let has_response = state.directors.iter().any(|other| other.missing.is_some());
+        if has_response || !state.is_starting || clock::now() >= deadline {
             return Ok(Some(state));
         }
 

@@ -56,24 +56,24 @@ pub struct SyncDaemons {
     needs_check: bool,
     /// The errors of the last attempt, which are not logged again.
     errors: Vec<String>,
-    rivals: Rivals,
+    conflicts: Conflicts,
 }
 
 /// The foreign daemons that have obstructed the desired ones at each of the latest checks.
 #[derive(Default)]
-struct Rivals {
+struct Conflicts {
     daemons: Vec<Daemon>,
     checks: u32,
 }
 
-impl Rivals {
+impl Conflicts {
     /// Records and logs the result of a check.
     fn observe(&mut self, daemons: Vec<Daemon>) {
         let is_repeated = !daemons.is_empty() && daemons == self.daemons;
         *self = Self { daemons, checks: if is_repeated { self.checks.saturating_add(1) } else { 1 } };
 
         for Daemon { interface, sync_id, .. } in &self.daemons {
-            if !self.have_won() {
+            if !self.are_persistent() {
                 log::warn!(
                     "replacing another program's sync daemon on {interface} with ID {sync_id}; \
                      if ipvsadm.service has started it, set DAEMON=none in /etc/default/ipvsadm"
@@ -87,7 +87,7 @@ impl Rivals {
         }
     }
 
-    fn have_won(&self) -> bool {
+    fn are_persistent(&self) -> bool {
         self.checks > MAX_REPLACEMENTS
     }
 }
@@ -113,7 +113,7 @@ impl SyncDaemons {
 
     /// Returns true if another program's daemon stays in the place of a desired one.
     pub fn is_displaced(&self) -> bool {
-        self.rivals.have_won() && self.desired.as_ref().is_some_and(|desired| !desired.is_empty())
+        self.conflicts.are_persistent() && self.desired.as_ref().is_some_and(|desired| !desired.is_empty())
     }
 
     /// Makes the next [`SyncDaemons::prepare`] query the kernel even if no interface has changed.
@@ -146,16 +146,16 @@ impl SyncDaemons {
         }
 
         let running = running();
-        let mut rivals = Vec::new();
+        let mut conflicts = Vec::new();
         if !takes_over && without_link.is_none() {
-            rivals.clone_from(&running);
-            rivals.retain(|daemon| bound.iter().any(|own| obstructs(daemon, &own.daemon)));
+            conflicts.clone_from(&running);
+            conflicts.retain(|daemon| bound.iter().any(|own| obstructs(daemon, &own.daemon)));
         }
-        self.rivals.observe(rivals);
+        self.conflicts.observe(conflicts);
 
         let foreign = if takes_over {
             Foreign::Stop
-        } else if without_link.is_some() || self.rivals.have_won() {
+        } else if without_link.is_some() || self.conflicts.are_persistent() {
             Foreign::Keep
         } else {
             Foreign::StopIfObstructing

@@ -113,8 +113,8 @@ impl Daemon {
             }
         }
 
-        let heard = |server| directors.latest(server);
-        merge::stamp(&mut drains, own, &request.servers, heard, wall_milliseconds());
+        let received = |server| directors.latest(server);
+        merge::stamp(&mut drains, own, &request.servers, received, wall_milliseconds());
 
         // A roll's entry keeps its stamp, so that it cannot win over a drain that is typed on the master at the same time.
         for entry in rolled {

@@ -27,12 +27,12 @@ pub(crate) fn keep_repeated(new: &mut DrainList, latest: DrainEntry) {
 
 /// Stamps the entries that a command has `named`, or has changed from `old`.
 ///
-/// Whatever the clock says, a new stamp exceeds the old one, and that of an entry which this director has only `heard`.
+/// Whatever the clock says, a new stamp exceeds the old one, and that of an entry which this director has only `received`.
 pub(crate) fn stamp(
     new: &mut DrainList,
     old: &DrainList,
     named: &[Drained],
-    heard: impl Fn(Drained) -> Option<DrainEntry>,
+    received: impl Fn(Drained) -> Option<DrainEntry>,
     now: u64,
 ) {
     let state =
@@ -47,7 +47,7 @@ pub(crate) fn stamp(
     for server in servers {
         // The others ignore a damaged stamp, and would ignore its successors too.
         let own = old.stamps().get(&server).copied().filter(|stamp| !is_too_new(*stamp, now));
-        let previous = own.max(heard(server).map(|entry| entry.stamp));
+        let previous = own.max(received(server).map(|entry| entry.stamp));
         new.stamps_mut().insert(server, now.max(previous.unwrap_or(0) + 1));
     }
 }
