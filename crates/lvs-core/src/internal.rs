@@ -4,6 +4,10 @@
 
 pub use crate::ipvs::expiry::parse_for_sync;
 #[cfg(feature = "sys")]
+pub use crate::runtime::firewall::fixes::{UfwLine, iptables_program};
+#[cfg(feature = "sys")]
+pub use crate::runtime::firewall::placement::{Position, drops_unlisted_traffic, end_of_specific_rules};
+#[cfg(feature = "sys")]
 pub use crate::sys::kernel_version::KernelVersion;
 #[cfg(feature = "sys")]
 pub use crate::sys::keyboard_signals::without_keyboard_signals;

@@ -18,16 +18,23 @@ impl Chain {
 
     fn insert_command(&self, iptables: &str, nft: &str) -> String {
         let (table, name) = (&self.table, &self.name);
-        // iptables-nft refuses to work with its own tables once nft has added a rule to them.
-        let is_iptables = self.syntax == Syntax::Iptables
-            || self.family != "inet" && self.hook.as_ref().is_some_and(|h| h.to_uppercase() == self.name);
-        if !is_iptables {
+        let Some(tool) = iptables_program(self) else {
             return format!("nft insert rule {} {table} {name} {nft} accept", self.family);
-        }
-        let tool = if self.family == "ip6" { "ip6tables" } else { "iptables" };
+        };
         let table = if self.table == "filter" { String::new() } else { format!(" -t {table}") };
         format!("{tool}{table} -I {name} {iptables} -j ACCEPT")
     }
+}
+
+/// Returns the variant of iptables that edits a base chain, or `None` if that is done with nft.
+pub fn iptables_program(chain: &Chain) -> Option<String> {
+    // iptables-nft refuses to work with its own tables once nft has added a rule to them.
+    let is_iptables = chain.syntax == Syntax::Iptables
+        || chain.family != "inet"
+            && chain.hook.as_ref().is_some_and(|hook| hook.to_uppercase() == chain.name);
+    let program = if chain.family == "ip6" { "ip6tables" } else { "iptables" };
+    let backend = if chain.is_legacy { "-legacy" } else { "" };
+    is_iptables.then(|| format!("{program}{backend}"))
 }
 
 impl Dropped<'_> {
@@ -75,7 +82,30 @@ impl Dropped<'_> {
 
 /// Returns a command that permanently accepts packets ahead of ufw's own rules, which no subcommand of ufw can do.
 pub(super) fn ufw_exception(family: Family, hook: &str, conditions: &str) -> String {
-    let version = if family == Family::Inet { "" } else { "6" };
-    let script = format!("/^# End required lines/a -A ufw{version}-before-{hook} {conditions} -j ACCEPT");
-    format!("sed -i {} /etc/ufw/before{version}.rules && ufw reload", word(&script))
+    format!("{} && ufw reload", UfwLine::new(family, "before", hook, conditions).insert_command())
+}
+
+/// A line in one of ufw's rule files that accepts packets.
+#[derive(Clone, Debug)]
+pub struct UfwLine {
+    /// The path of the file.
+    pub file: String,
+    /// The rule.
+    pub text: String,
+}
+
+impl UfwLine {
+    /// Creates the line for iptables conditions. It applies `before` or `after` the administrator's rules, as `stage` says.
+    pub fn new(family: Family, stage: &str, hook: &str, conditions: &str) -> Self {
+        let version = if family == Family::Inet { "" } else { "6" };
+        Self {
+            file: format!("/etc/ufw/{stage}{version}.rules"),
+            text: format!("-A ufw{version}-{stage}-{hook} {conditions} -j ACCEPT"),
+        }
+    }
+
+    /// Returns the command that makes this the first rule of its file.
+    pub fn insert_command(&self) -> String {
+        format!("sed -i {} {}", word(&format!("/^# End required lines/a {}", self.text)), self.file)
+    }
 }

@@ -1,10 +1,11 @@
 //! The host's firewall: listing its rules, parsing them, and predicting whether they drop a packet.
 
-mod fixes;
+pub(crate) mod fixes;
 mod iptables;
 mod listing;
 mod nft;
 mod packet;
+pub(crate) mod placement;
 mod rule;
 mod ruleset;
 mod values;

@@ -62,7 +62,7 @@ impl Match {
         if is_negated { Self::NoneOf(field, values) } else { Self::OneOf(field, values) }
     }
 
-    fn field(&self) -> Option<Field> {
+    pub(super) fn field(&self) -> Option<Field> {
         match self {
             Self::OneOf(field, _) | Self::NoneOf(field, _) => Some(*field),
             Self::Unknown => None,

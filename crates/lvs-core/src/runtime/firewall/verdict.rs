@@ -7,7 +7,7 @@ use super::{Action, Chain, Inbound, Rule, Ruleset, Syntax};
 use crate::addr::Family;
 
 /// The kernel's limit on nested jumps.
-const MAX_JUMP_DEPTH: usize = 16;
+pub(super) const MAX_JUMP_DEPTH: usize = 16;
 /// The chains to which `ufw allow` appends its rules.
 const UFW_USER_CHAINS: [&str; 2] = ["ufw-user-input", "ufw6-user-input"];
 /// Chains that only the iptables backend of firewalld has: the first in versions 0 and 1, and the second in version 2.
