@@ -14,6 +14,7 @@ pub mod config_source;
 mod daemon_units;
 pub mod doctor;
 pub mod findings;
+pub mod firewall_rules;
 pub mod help;
 pub mod ipvs_sysctl;
 pub mod kubernetes;

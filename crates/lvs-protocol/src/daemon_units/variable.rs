@@ -119,12 +119,18 @@ pub fn value(daemon: Daemon, option: &str) -> Option<String> {
 
 /// Returns the first value of an option that is written as `OPTION VALUE` or `OPTION=VALUE`. The other words may be invalid.
 pub fn value_in<'a>(words: &'a [String], option: &str) -> Option<&'a str> {
+    values_in(words, option).first().copied()
+}
+
+/// Returns all values of a repeatable option, as [`value_in`] finds them.
+pub fn values_in<'a>(words: &'a [String], option: &str) -> Vec<&'a str> {
+    let mut values = Vec::new();
     for (index, word) in words.iter().enumerate() {
         match word.split_once('=') {
-            Some((name, value)) if name == option => return Some(value),
-            None if word == option => return words.get(index + 1).map(String::as_str),
+            Some((name, value)) if name == option => values.push(value),
+            None if word == option => values.extend(words.get(index + 1).map(String::as_str)),
             _ => {}
         }
     }
-    None
+    values
 }

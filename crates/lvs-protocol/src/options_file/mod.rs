@@ -17,7 +17,7 @@ mod tests;
 mod validate;
 
 pub use crate::daemon_units::unit::{Daemon, PATH};
-pub use crate::daemon_units::variable::{is_mentioned, value, value_in, words, words_in};
+pub use crate::daemon_units::variable::{is_mentioned, value, value_in, values_in, words, words_in};
 pub use check::CheckCommand;
 pub use ignored_text::ignored_text;
 pub use invocation::{Invocation, Presence, QueryError, is_reset_after_running, vrrpd_socket_name};

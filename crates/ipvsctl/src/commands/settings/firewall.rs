@@ -7,6 +7,7 @@ use lvs_core::ipvs::table::{Forward, Protocol, ServiceEntry, ServiceKey, Table};
 use lvs_core::runtime::firewall::{ConnectionState, Dropped, Inbound, Ruleset};
 use lvs_core::shell::word;
 use lvs_protocol::findings::Severity;
+use lvs_protocol::firewall_rules::{Conditions, firewalld_accept_too_big, firewalld_notrack, too_big_name};
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::sysctl_command::set_permanently;
 
@@ -16,28 +17,6 @@ use super::host_state::NatInterface;
 /// The limit on services times firewall rules. Every service is evaluated against every rule, and hosts such as
 /// Kubernetes nodes have many thousands of both.
 const MAX_RULE_EVALUATIONS: usize = 2_000_000;
-
-/// The condition for TCP packets that cannot open a connection. A rule with it admits no client that another rule refuses.
-const IPTABLES_NOT_OPENING: &str = "! --tcp-flags SYN,ACK SYN";
-const NFT_NOT_OPENING: &str = "tcp flags and '(syn|ack)' != syn";
-
-/// The ICMP message with which a router reports a packet that exceeds the MTU, and the conditions that select it.
-struct TooBig {
-    name: &'static str,
-    iptables: &'static str,
-    nft: &'static str,
-}
-
-const FRAGMENTATION_NEEDED: TooBig = TooBig {
-    name: "fragmentation-needed",
-    iptables: "-p icmp --icmp-type fragmentation-needed",
-    nft: "icmp type destination-unreachable icmp code frag-needed",
-};
-const PACKET_TOO_BIG: TooBig = TooBig {
-    name: "packet-too-big",
-    iptables: "-p icmpv6 --icmpv6-type packet-too-big",
-    nft: "icmpv6 type packet-too-big",
-};
 
 /// Returns the command that makes connection tracking see whole NAT connections.
 fn keep_conntrack() -> String {
@@ -66,27 +45,8 @@ impl Service<'_> {
         self.entry.servers.values().all(|server| server.forward == Forward::Masq)
     }
 
-    /// Returns the address family as `firewall-cmd` names it.
-    fn firewalld_family(&self) -> &'static str {
-        if self.vip.addr.is_ipv4() { "ipv4" } else { "ipv6" }
-    }
-
-    /// Returns the `firewall-cmd` options that exempt some packets for the VIP from connection tracking.
-    fn firewalld_notrack(&self, conditions: &str) -> String {
-        let (family, vip) = (self.firewalld_family(), self.vip.addr);
-        format!("--direct --add-rule {family} raw PREROUTING 0 -d {vip} {conditions} -j CT --notrack")
-    }
-
-    /// Returns the conditions for the packets of a TCP service, in the syntaxes of iptables and nft.
-    fn tcp_conditions(&self) -> (String, String) {
-        match self.vip.port {
-            0 => ("-p tcp".to_owned(), "meta l4proto tcp".to_owned()),
-            port => (format!("-p tcp --dport {port}"), format!("tcp dport {port}")),
-        }
-    }
-
-    fn too_big_message(&self) -> TooBig {
-        if self.vip.addr.is_ipv4() { FRAGMENTATION_NEEDED } else { PACKET_TOO_BIG }
+    fn conditions(&self) -> Conditions {
+        Conditions::port(self.protocol, self.vip.port)
     }
 }
 
@@ -179,18 +139,15 @@ fn invalid_packets(rules: &Ruleset, untracked: &[Service<'_>]) -> Option<Entry> 
         drop.rule
     );
     let entry = Entry::new("invalid_packets", "invalid_packets", count(&affected), "");
-    // firewalld drops invalid packets before any rule that can be added to it, so they must not become invalid.
     let fix = if !drop.is_firewalld {
-        let (iptables, nft) = service.tcp_conditions();
-        drop.exception_command(
-            &format!("{iptables} {IPTABLES_NOT_OPENING} -m conntrack --ctstate INVALID"),
-            &format!("{nft} {NFT_NOT_OPENING} ct state invalid"),
-        )
+        exception(drop, &service.conditions().invalid())
     } else if affected.iter().any(|(service, _)| service.is_nat()) {
         keep_conntrack()
     } else {
         firewall_cmd(
-            affected.iter().map(|(service, _)| service.firewalld_notrack(&service.tcp_conditions().0)),
+            affected
+                .iter()
+                .map(|(service, _)| firewalld_notrack(service.vip.addr, &service.conditions().iptables)),
         )
     };
     Some(entry.problem(Severity::Warning, &meaning, fix))
@@ -207,14 +164,15 @@ fn path_mtu(rules: &Ruleset, untracked: &[Service<'_>]) -> Option<Entry> {
         }
     }
     let (service, drop) = affected.first()?;
-    let TooBig { name, iptables, nft } = service.too_big_message();
+    let family = Family::of(service.vip.addr);
+    let name = too_big_name(family);
     let meaning = format!(
         "the firewall drops the ICMP message {name} for {}, so large responses hang for clients behind a tunnel ({})",
         describe(&affected),
         drop.rule
     );
     let fix = if !drop.is_firewalld {
-        drop.exception_command(iptables, nft)
+        exception(drop, &Conditions::too_big(family))
     } else if affected.iter().any(|(service, _)| service.is_nat()) {
         keep_conntrack()
     } else {
@@ -226,14 +184,10 @@ fn path_mtu(rules: &Ruleset, untracked: &[Service<'_>]) -> Option<Entry> {
 
 /// Returns the `firewall-cmd` options that admit the ICMP messages of path MTU discovery for the VIP of a service.
 fn firewalld_too_big(rules: &Ruleset, service: &Service<'_>) -> Vec<String> {
-    let TooBig { name, iptables, .. } = service.too_big_message();
-    let (family, vip) = (service.firewalld_family(), service.vip.addr);
-    let mut changes = vec![service.firewalld_notrack(iptables)];
-    // A zone with the target DROP or REJECT accepts no untracked ICMP either.
+    let vip = service.vip.addr;
+    let mut changes = vec![firewalld_notrack(vip, &Conditions::too_big(Family::of(vip)).iptables)];
     if !rules.drops(&Inbound::too_big(vip)).is_empty() {
-        changes.push(format!(
-            "--add-rich-rule='rule family={family} destination address={vip} icmp-type name={name} accept'"
-        ));
+        changes.push(firewalld_accept_too_big(vip));
     }
     changes
 }
@@ -294,10 +248,12 @@ fn nat_reply(interface: &NatInterface, state: ConnectionState) -> Inbound<'_> {
 /// Returns the command that forwards the real servers' TCP packets, except those that open a connection.
 fn forward_replies(drop: &Dropped<'_>, interface: &NatInterface) -> String {
     let name = word(&interface.name);
-    drop.exception_command(
-        &format!("-i {name} -p tcp {IPTABLES_NOT_OPENING}"),
-        &format!("iifname {name} {NFT_NOT_OPENING}"),
-    )
+    exception(drop, &Conditions::new(format!("-i {name} -p tcp"), format!("iifname {name}")).not_opening())
+}
+
+/// Returns the command that accepts some of the packets that a rule drops.
+fn exception(drop: &Dropped<'_>, Conditions { iptables, nft }: &Conditions) -> String {
+    drop.exception_command(iptables, &nft.replace("(syn|ack)", "'(syn|ack)'"))
 }
 
 #[cfg(test)]
