@@ -5,10 +5,13 @@
   echo.py hold ADDRESS PORT     for each line of input: tests all connections, opens more, and prints how many were lost
   echo.py request ADDRESS 443   keeps making new connections, and prints the header X-Server of each response, or "failed"
   echo.py request ADDRESS 443 FIRST_PORT      the same with consecutive source ports, so that none is used twice
+  echo.py serve-udp ADDRESS PORT
+  echo.py ask-udp ADDRESS PORT  fails unless a datagram is echoed
 """
 import asyncio
 import itertools
 import re
+import socket
 import ssl
 import sys
 
@@ -95,5 +98,25 @@ async def serve(address: str, port: int) -> None:
     await (await asyncio.start_server(echo, address, port)).serve_forever()
 
 
+def udp_socket(address: str) -> socket.socket:
+    return socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM)
+
+
+async def serve_udp(address: str, port: int) -> None:
+    server = udp_socket(address)
+    server.bind((address, port))
+    while True:
+        server.sendto(*server.recvfrom(1024))
+
+
+async def ask_udp(address: str, port: int) -> None:
+    client = udp_socket(address)
+    client.settimeout(REQUEST_TIMEOUT_SECONDS)
+    client.connect((address, port))
+    client.send(b"x")
+    client.recv(1)
+
+
 if __name__ == "__main__":
-    asyncio.run({"serve": serve, "hold": hold, "request": request}[sys.argv[1]](sys.argv[2], *map(int, sys.argv[3:])))
+    COMMANDS = {"serve": serve, "hold": hold, "request": request, "serve-udp": serve_udp, "ask-udp": ask_udp}
+    asyncio.run(COMMANDS[sys.argv[1]](sys.argv[2], *map(int, sys.argv[3:])))

@@ -1,16 +1,32 @@
 //! `lvs-doctor` and `ipvsctl settings` on clusters that a firewall breaks. These tests need a kernel with iptables.
 
+use std::process::Command;
+
+use lab::fixtures::closed_directors::{ClosedDirectors, VIPS, dual_stack_host};
 use lab::fixtures::doctor_cluster::{
     DoctorCluster, Fault, Topology, assert_healthy, report, wait_for_report,
 };
-use lab::fixtures::manual::block;
 use lab::fixtures::units;
 use lab::{Lab, SECONDS, wait};
+use lvs_core::sys::clock;
 
 const WEB: &str = "10.0.0.100:80";
 
 /// Lets the printed fixes, which call `iptables`, reach the only backend that the lab's kernel has.
 const USE_LEGACY: &str = "ln -sf /usr/sbin/iptables-legacy /etc/alternatives/iptables";
+
+/// Returns the script for a firewall that admits only open connections and neighbor discovery, with a final rule for IPv4 and a policy for IPv6.
+fn drop_by_default() -> &'static str {
+    // A guest cannot load this module on demand. Any other kernel can, so the exit status does not matter.
+    Command::new("/sbin/modprobe").args(["-d", "/run", "ip6_tables"]).output().expect("modprobe");
+    "for tool in iptables-legacy ip6tables-legacy; do
+      $tool -A INPUT -i lo -j ACCEPT; $tool -A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
+      $tool -A INPUT -m conntrack --ctstate INVALID -j DROP
+    done
+    iptables-legacy -A INPUT -s 10.0.0.9 -j DROP; iptables-legacy -A INPUT -j REJECT
+    for type in 135 136; do ip6tables-legacy -I INPUT -p icmpv6 --icmpv6-type $type -j ACCEPT; done
+    ip6tables-legacy -A INPUT -s 2001:db8::9 -j DROP; ip6tables-legacy -P INPUT DROP"
+}
 
 fn check_faults(topology: Topology, faults: &[(&str, &str, &str)]) {
     let cluster = DoctorCluster::new(topology);
@@ -131,22 +147,12 @@ fn untracked_clients_need_a_rule_for_their_state() {
     cluster.assert_undisturbed(WEB);
 }
 
-/// Returns the commands that load the ufw rules of a block of the manual into a built-in chain.
-fn ufw_rules(name: &str, chain: &str) -> String {
-    let mut commands = String::new();
-    for rule in block(name).lines().filter_map(|line| line.strip_prefix("-A ufw-before-")) {
-        let (_, conditions) = rule.split_once(' ').expect("a rule");
-        commands += &format!("iptables-legacy -I {chain} {conditions}\n");
-    }
-    commands
-}
-
 #[test]
 fn nat_replies_that_a_failover_would_lose_are_noted() {
     let cluster = DoctorCluster::start(Topology::Nat, USE_LEGACY);
     let master = cluster.host("d1");
     let like_ufw = "iptables -F FORWARD; iptables -P FORWARD DROP; iptables -A FORWARD -m conntrack --ctstate ESTABLISHED -j ACCEPT";
-    cluster.sh("d1", &format!("{}\n{like_ufw}", block("firewall#use-nat:1")));
+    cluster.sh("d1", &format!("sysctl -w net.ipv4.vs.conntrack=1; {like_ufw}"));
     cluster.wait_for_service();
     let found =
         wait_for_report(master, "the note", |report| report["notes"][0]["code"] == "forward_firewall");
@@ -155,31 +161,90 @@ fn nat_replies_that_a_failover_would_lose_are_noted() {
         "{found}"
     );
 
-    let manual = ufw_rules("firewall#use-nat:2", "FORWARD").replace("ens224", "ens192").replace("8080", "80");
-    for remedy in [found["notes"][0]["fix"].as_str().expect("a fix"), &manual] {
+    let printed = "sysctl -w net.ipv4.vs.conntrack=0; mkdir -p /etc/sysctl.d; lvs-doctor firewall iptables 10.0.0.1 10.0.0.2 | sh";
+    for remedy in [found["notes"][0]["fix"].as_str().expect("a fix"), printed] {
         cluster.sh("d1", &format!("{like_ufw}; {remedy}"));
         assert_healthy(master, &[]);
     }
+    cluster.wait_for_service();
 }
 
 #[test]
-fn manual_admits_the_sync_of_directors_without_ipv4() {
+fn printed_commands_admit_the_sync_of_directors_without_ipv4() {
     let lab = Lab::new();
     let directors = ["100", "101"].map(|last| {
         let host = lab.host(last, &[&format!("2001:db8::{last}/64")]);
-        let rules =
-            ufw_rules("firewall#configure-ufw:2", "INPUT") + &ufw_rules("firewall#configure-ufw:4", "INPUT");
-        host.ok(&["sh", "-ec", &format!("iptables-legacy -P INPUT DROP\n{rules}")]);
         host.write("/run/rules", "-A -t [2001:db8::111]:443\n");
         units::write_options(
             &host,
             "--rules /run/rules",
             "--interface ens192 --vrid 51 --vip 2001:db8::111 --sync-connections",
         );
+        let open = "lvs-doctor firewall iptables 2001:db8::100 2001:db8::101 | sh";
+        host.ok(&["sh", "-ec", &format!("{}\n{open}", drop_by_default())]);
         let daemons = units::DIRECTOR.map(|unit| units::start(&host, unit));
         (host, daemons)
     });
     for (host, _) in &directors {
         wait(30 * SECONDS, "the other director's messages", || host.ok("vrrpd status").contains(": equal"));
     }
+}
+
+#[test]
+fn printed_commands_open_iptables_for_the_whole_cluster() {
+    let lab = Lab::new();
+    let site =
+        ClosedDirectors::new(&lab, "iptables", drop_by_default(), "iptables-legacy -S; ip6tables-legacy -S");
+    let server = dual_stack_host(&lab, 11);
+    server.ok("rs-prep up 10.0.0.100 2001:db8::100");
+    let _programs = ["lab app r11 80 80=udp", "lab echo r11 7"].map(|program| server.serve(program));
+    let [first, second] = &site.directors;
+    let _first = units::DIRECTOR.map(|unit| units::start(first, unit));
+    wait(20 * SECONDS, "a master", || first.holds(VIPS[0]));
+    let _second = units::DIRECTOR.map(|unit| units::start(second, unit));
+    site.assert_only_the_client_is_served();
+
+    let connections = VIPS.map(|vip| site.client.spawn(&format!("lab echo-client {vip}:7")));
+    for connection in &connections {
+        connection.wait_for_line("r11 5", 10 * SECONDS);
+    }
+    wait(30 * SECONDS, "the other director's messages", || first.ok("vrrpd status").contains(": equal"));
+    first.ok("vrrpd release --require-successor");
+    wait(10 * SECONDS, "the new master", || second.holds(VIPS[0]));
+    for connection in &connections {
+        connection.wait_for_line_after(clock::now(), "r11 ", 10 * SECONDS);
+    }
+    first.ok("vrrpd resume");
+    site.assert_only_the_client_is_served();
+    for director in &site.directors {
+        assert_healthy(director, &[]);
+    }
+
+    drop(connections);
+    for address in ["10.0.0.11", "2001:db8::11"] {
+        second.ok(&format!("tcpcheck drain {address} --wait 10s --skip-inactive"));
+    }
+}
+
+#[test]
+fn printed_commands_open_a_service_with_a_mark() {
+    let cluster = DoctorCluster::start(Topology::Direct, ":");
+    cluster.sh(
+        "d1",
+        "edit 's/virtual_server 10.0.0.100 80/virtual_server fwmark 7/'; tcpcheck reload
+         iptables-legacy -t mangle -A PREROUTING -d 10.0.0.100 -p tcp --dport 80 -j MARK --set-mark 7",
+    );
+    cluster.sh("d1", drop_by_default());
+    assert!(!cluster.serves());
+    cluster.sh("d1", "lvs-doctor firewall iptables 10.0.0.1 10.0.0.2 | sh");
+    cluster.assert_undisturbed(WEB);
+}
+
+#[test]
+fn printed_commands_store_no_firewalld_rule_that_fails_to_load() {
+    let host = Lab::new().host("director", &["10.0.0.1/24"]);
+    host.write("/run/rules", "-A -t 10.0.0.100:443\n-a -t 10.0.0.100:443 -r 10.0.0.11 -g\n");
+    host.script("/etc/firewall-cmd", r#"echo "$2"; [ "$2" != --direct ]"#);
+    let output = host.sh("lvs-doctor firewall firewalld 10.0.0.1 -f /run/rules | PATH=/etc:$PATH sh");
+    assert!(output.status == 1 && output.stdout.ends_with("--permanent\n--direct\n"), "{output}");
 }

@@ -1,38 +1,42 @@
 //! The command line and the exit status.
 
 use std::ffi::OsString;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
-use clap::{CommandFactory, Parser, Subcommand, ValueHint};
+use anyhow::{Context, Result, anyhow, bail};
+use clap::{Args, CommandFactory, Parser, Subcommand, ValueHint};
 use lvs_core::runtime::cli::{CompletionsArgs, parse};
 use lvs_core::runtime::config;
 use lvs_core::sys::output::{print, print_error};
 use lvs_core::time::parse_duration;
 use lvs_protocol::help::{MAX_COLUMNS, hide_globals};
+use lvs_protocol::options_file::{self, Daemon};
 
 use crate::report::{Report, Status};
-use crate::{collect, compare, diagnose, output_formats};
+use crate::{collect, compare, diagnose, firewall, output_formats};
 
 const TOOL: &str = "lvs-doctor";
 const USAGE_ERROR: u8 = 2;
 const NAGIOS_UNKNOWN: u8 = 3;
 /// The heading of the options that select an output format.
 const MONITORING: &str = "Scripts and monitoring";
+const FORMATS: &[&str] = &["json", "nagios", "metrics"];
 const EXAMPLES: &str = "\
 Exit status: 0 healthy, 1 not healthy or unknown, 2 usage error.
 
 Examples:
   lvs-doctor                            # as root, on a director or real server
   lvs-doctor --json >d1.json            # save a report on each director
-  lvs-doctor compare d1.json d2.json    # would a failover work?";
+  lvs-doctor compare d1.json d2.json    # would a failover work?
+  lvs-doctor firewall ufw 192.168.15.100 192.168.15.101    # print this director's rules";
 
 /// Report whether this director or real server is healthy, and if not, why. Changes nothing.
 #[derive(Debug, Parser)]
 #[command(name = TOOL, version, max_term_width = MAX_COLUMNS, after_help = EXAMPLES)]
-#[command(defer(|doctor| hide_globals(doctor, "completions", &["json", "nagios", "metrics"])))]
+#[command(defer(|doctor| hide_globals(hide_globals(doctor, "completions", FORMATS), "firewall", FORMATS)))]
 struct Cli {
     /// The keepalived.conf or rules file [default: the one the daemons loaded, or /etc/keepalived/keepalived.conf]
     #[arg(long, short = 'f', value_name = "FILE", value_hint = ValueHint::FilePath)]
@@ -66,9 +70,28 @@ enum Command {
         #[arg(value_name = "REPORT", num_args = 2.., required = true)]
         reports: Vec<PathBuf>,
     },
+    /// Print the commands that open this director's firewall for its configuration
+    #[command(after_help = "Run it on each director, review the commands, and run them as root.\n\n\
+        Example: lvs-doctor firewall firewalld 192.168.15.100 192.168.15.101")]
+    Firewall(FirewallArgs),
     /// Print the shell completion script
     #[command(after_help = "Example: lvs-doctor completions bash")]
     Completions(CompletionsArgs),
+}
+
+#[derive(Debug, Args)]
+struct FirewallArgs {
+    /// The program that manages the firewall
+    tool: firewall::Tool,
+    /// The addresses of all directors, including this one
+    #[arg(value_name = "DIRECTOR", required = true, value_parser = firewall::parse_director)]
+    directors: Vec<IpAddr>,
+    /// The keepalived.conf or rules file [default: the one that the daemons will load]
+    #[arg(long, short = 'f', value_name = "FILE", value_hint = ValueHint::FilePath)]
+    config: Option<String>,
+    /// Select the @NAME lines of the configuration [default: as the daemons will, or the short host name]
+    #[arg(long, short = 'i', value_name = "NAME")]
+    config_id: Option<String>,
 }
 
 /// Runs the command and returns its exit status.
@@ -98,6 +121,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
 fn run(cli: &Cli) -> Result<u8> {
     let report = match &cli.command {
         Some(Command::Completions(args)) => return Ok(args.run(Cli::command()).map(|()| 0)?),
+        Some(Command::Firewall(args)) => return print_firewall_commands(cli, args).map(|()| 0),
         Some(Command::Compare { reports }) => {
             compare::compare(&reports.iter().map(|path| read_report(path)).collect::<Result<Vec<_>>>()?)?
         }
@@ -119,6 +143,24 @@ fn run(cli: &Cli) -> Result<u8> {
         Status::Unknown if cli.nagios => NAGIOS_UNKNOWN,
         _ => 1,
     })
+}
+
+fn print_firewall_commands(cli: &Cli, args: &FirewallArgs) -> Result<()> {
+    if cli.json || cli.nagios || cli.metrics {
+        bail!("'firewall' prints only shell commands; omit --json, --nagios and --metrics");
+    }
+    let of_daemons =
+        [Daemon::Tcpcheck, Daemon::Vrrpd].map(|daemon| options_file::value(daemon, "--config-id"));
+    config::set_config_id(
+        [args.config_id.clone(), cli.config_id.clone()].into_iter().chain(of_daemons).flatten().next(),
+    );
+
+    let script = firewall::run(
+        args.tool,
+        &args.directors,
+        args.config.as_ref().or(cli.config.as_ref()).map(String::as_str),
+    )?;
+    print(&script).context("cannot write to standard output")
 }
 
 fn read_report(path: &Path) -> Result<Report> {

@@ -72,14 +72,3 @@ fn fast_recipe_stops_at_its_first_failure() {
     assert_ne!(host.sh(&format!("EDITOR='sed -i s/:443/:mistake/' {}", *FAST_RECIPE)).status, 0);
     assert_eq!(host.try_read("/etc/sysctl.d/90-lvs-director.conf"), None);
 }
-
-#[test]
-fn firewalld_steps_store_no_direct_rule_that_fails_to_load() {
-    let host = lab::Lab::new().host("director", &["192.168.15.100/21"]);
-    host.script("/etc/firewall-cmd", "echo $1; [ $1 = --permanent ] || [ -e /run/modules ]");
-    let steps = ["firewall#configure-firewalld:3", "firewall#configure-firewalld:4"].map(block).concat();
-    let calls = || host.sh(&format!("PATH=/etc:$PATH\n{steps}")).stdout;
-    assert_eq!(calls(), "--direct\n".repeat(4));
-    host.write("/run/modules", "");
-    assert_eq!(calls(), "--direct\n--permanent\n".repeat(4));
-}

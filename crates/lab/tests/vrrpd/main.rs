@@ -5,6 +5,7 @@ mod conflict_probes;
 mod delays;
 mod dump;
 mod election;
+mod firewall_commands;
 mod foreign_routers;
 mod garp_timing;
 mod handover;

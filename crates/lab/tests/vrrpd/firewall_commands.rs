@@ -1,0 +1,58 @@
+//! The commands of `lvs-doctor firewall` on nftables. Only the host's kernel has that, and it may lack IPVS, so the master
+//! answers the clients itself.
+
+use lab::fixtures::closed_directors::{ClosedDirectors, VIPS};
+use lab::fixtures::units;
+use lab::{Lab, SECONDS, wait};
+
+/// Has its own names, a second table of banned clients, and a final rule that rejects the rest.
+const NFTABLES: &str =
+    "nft 'table inet bans { chain banned { type filter hook input priority -1; ip saddr 10.0.0.7 drop; }; }
+    table inet site { chain inbound {
+        type filter hook input priority 0; policy drop
+        icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept
+        ct state vmap { established : accept, related : accept, invalid : drop }
+        ip saddr 10.0.0.9 drop
+        ip6 saddr 2001:db8::9 drop
+        pkttype host limit rate 500/second reject
+        counter
+    }; }'";
+const IPTABLES_NFT: &str = "ip6tables-nft -A INPUT -p icmpv6 -j ACCEPT
+    iptables-nft -A INPUT -s 10.0.0.9 -j DROP; ip6tables-nft -A INPUT -s 2001:db8::9 -j DROP
+    for tool in iptables-nft ip6tables-nft; do $tool -A INPUT -m conntrack --ctstate INVALID -j DROP; $tool -A INPUT -j REJECT; done";
+/// Counts what the firewall has admitted.
+const COUNTERS: &str = "table inet test { chain after { type filter hook input priority 100
+    meta l4proto 112 counter; ip saddr 10.0.0.8 ct state invalid counter; ip6 saddr 2001:db8::8 ct state invalid counter; }; }";
+/// Sends a FIN without a connection to each VIP, as the clients of IPVS appear to do.
+const SEND_FINS: &str = "from socket import *; import struct
+for family, vip in (AF_INET, '10.0.0.100'), (AF_INET6, '2001:db8::100'):
+    socket(family, SOCK_RAW, 6).sendto(struct.pack('!HHIIBBHI', 40000, 80, 1, 1, 80, 17, 512, 0), (vip, 0))";
+
+#[test]
+fn printed_commands_open_nftables_for_clients_and_directors() {
+    if lab::lacks_firewall() {
+        return;
+    }
+    for (tool, firewall) in [("nftables", NFTABLES), ("iptables", IPTABLES_NFT)] {
+        let site = ClosedDirectors::new(&Lab::new(), tool, firewall, "nft --stateless list ruleset");
+        let [master, backup] = &site.directors;
+        let _program = master.serve("lab app master 80 80=udp 81");
+        let _master = units::start(master, "vrrpd");
+        wait(20 * SECONDS, "a master", || master.holds(VIPS[0]));
+
+        site.assert_only_the_client_is_served();
+        for closed in ["10.0.0.100:81", "10.0.0.1:80"] {
+            assert_ne!(site.client.run(&format!("lab get {closed} tcp")).status, 0, "{closed}");
+        }
+
+        for director in &site.directors {
+            director.ok(&["nft", COUNTERS]);
+        }
+        let _backup = units::start(backup, "vrrpd");
+        site.client.ok(&["python3", "-c", SEND_FINS]);
+        wait(10 * SECONDS, "the advertisements and the invalid packets", || {
+            !backup.ok("nft -nn list table inet test").contains("112 counter packets 0")
+                && !master.ok("nft list table inet test").contains("invalid counter packets 0")
+        });
+    }
+}

@@ -1,0 +1,128 @@
+//! `lvs-doctor firewall`: prints the commands that open a director's firewall for its site.
+//!
+//! `site` reads the configuration, and `traffic` decides which packets it needs. The other modules write the commands for one
+//! tool each, without I/O. `notes` names what remains for the administrator.
+
+mod firewalld;
+mod iptables;
+mod nftables;
+mod notes;
+mod rules;
+mod site;
+#[cfg(test)]
+mod tests;
+mod traffic;
+mod ufw;
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use anyhow::{Context, Result, bail};
+use clap::ValueEnum;
+use lvs_core::runtime::firewall::{Ruleset, rulesets};
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
+
+use self::site::Site;
+use self::traffic::Traffic;
+
+/// The file for the setting that NAT needs.
+const NAT_SYSCTL_FILE: &str = "/etc/sysctl.d/91-lvs-nat.conf";
+
+/// A program that manages a firewall.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Tool {
+    Firewalld,
+    Ufw,
+    Nftables,
+    Iptables,
+}
+
+/// Parses the address of a director.
+pub(crate) fn parse_director(text: &str) -> Result<IpAddr, &'static str> {
+    let address: IpAddr = text.parse().map_err(|_| "expected one IP address, such as 192.168.15.100")?;
+    let address = address.to_canonical();
+    if address.is_unspecified()
+        || address.is_loopback()
+        || address.is_multicast()
+        || address == Ipv4Addr::BROADCAST
+    {
+        return Err("no director can send from this address");
+    }
+    Ok(address)
+}
+
+/// Reads this host's configuration, or else `file`, and returns the shell script for `tool`.
+///
+/// # Errors
+/// The configuration or the present rules cannot be read, or `directors` does not fit this host.
+pub(crate) fn run(tool: Tool, directors: &[IpAddr], file: Option<&str>) -> Result<String> {
+    let site = Site::read(file)?;
+    let traffic = Traffic::of(&site, directors)?;
+
+    // firewalld and ufw have fixed places for new rules, so their commands need no privileges to be printed.
+    let needs_rules =
+        matches!(tool, Tool::Nftables | Tool::Iptables) || tool == Tool::Firewalld && traffic.has_marks();
+    let present = match rulesets() {
+        Some(listings) => Ruleset::parse(&listings),
+        None if needs_rules => {
+            bail!("cannot list the present firewall rules\nrun this as root, with nft or iptables installed")
+        }
+        None => Ruleset::default(),
+    };
+    script(tool, &site, &traffic, &present)
+}
+
+/// Returns the commands in a subshell, so that a failure stops them without ending the shell into which they were pasted.
+fn script(tool: Tool, site: &Site, traffic: &Traffic, present: &Ruleset) -> Result<String> {
+    if let Some(manager) = manager(present).filter(|_| matches!(tool, Tool::Nftables | Tool::Iptables)) {
+        bail!(
+            "{manager} manages this firewall, and would discard other rules\nrun 'lvs-doctor firewall {manager}' instead"
+        );
+    }
+
+    let mut lines = vec![
+        format!(
+            "# Opens this director's firewall for the configuration in {}.",
+            site.files.join(" and ").escape_debug()
+        ),
+        "(".to_owned(),
+        "set -e".to_owned(),
+    ];
+    lines.extend(match tool {
+        Tool::Firewalld => firewalld::commands(site, traffic, present),
+        Tool::Ufw => ufw::commands(&rules::of(traffic)),
+        Tool::Iptables => iptables::commands(&rules::of(traffic), present),
+        Tool::Nftables => nftables::commands(&rules::of(traffic), present).context(
+            "nftables has no input chain that filters packets\nload your own rules first, or name the tool that manages them",
+        )?,
+    });
+    if !traffic.nat_servers.is_empty() {
+        lines.extend(track_nat_connections());
+    }
+    lines.push(")".to_owned());
+
+    lines.extend(notes::of(tool, site, traffic));
+    Ok(lines.join("\n") + "\n")
+}
+
+/// Returns the name of the tool that generates the present rules.
+fn manager(present: &Ruleset) -> Option<&'static str> {
+    // A disabled ufw leaves empty chains behind.
+    for chain in present.chains().iter().filter(|chain| !chain.rules.is_empty()) {
+        if chain.table == "firewalld" || chain.name == "INPUT_ZONES" {
+            return Some("firewalld");
+        }
+        if chain.name == "ufw-before-input" {
+            return Some("ufw");
+        }
+    }
+    None
+}
+
+fn track_nat_connections() -> [String; 4] {
+    [
+        "# Let connection tracking follow the NAT connections. The first command has ip_vs loaded before sysctl.d is read.".to_owned(),
+        "ipvsctl settings --persist".to_owned(),
+        format!("echo {}=1 >{NAT_SYSCTL_FILE}", IpvsSysctl::Conntrack.name()),
+        format!("sysctl -p {NAT_SYSCTL_FILE}"),
+    ]
+}

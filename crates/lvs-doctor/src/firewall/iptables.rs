@@ -1,0 +1,59 @@
+//! Writes the commands for iptables and ip6tables.
+
+use lvs_core::addr::Family;
+use lvs_core::internal::{Position, end_of_specific_rules, iptables_program};
+use lvs_core::runtime::firewall::Ruleset;
+use lvs_core::shell::word;
+
+use super::rules::{Group, Rule, header};
+
+/// Where the rules of a group go.
+struct Place {
+    program: String,
+    chain: String,
+    /// The number of rules that stay ahead.
+    index: usize,
+}
+
+/// The services come first, because the other rules shift their place.
+pub(super) fn commands(rules: &[Rule], present: &Ruleset) -> Vec<String> {
+    let mut lines = Vec::new();
+    for group in Group::ALL {
+        let mut members = rules.iter().filter(|rule| rule.group == group).peekable();
+        if members.peek().is_some() {
+            lines.push(group.comment().to_owned());
+        }
+
+        for Rule { family, conditions, .. } in members {
+            let rule = format!("{} -j ACCEPT", conditions.iptables);
+            for Place { program, chain, index } in places(present, *family, group) {
+                let (chain, number) = (word(&chain), index + 1);
+                lines.push(format!(
+                    "{program} -w -C {chain} {rule} 2>/dev/null ||\n  {program} -w -I {chain} {number} {rule}"
+                ));
+            }
+        }
+    }
+    lines
+}
+
+/// Returns a place in each backend of iptables that has a filter table, because a packet must pass both.
+fn places(present: &Ruleset, family: Family, group: Group) -> Vec<Place> {
+    let name = group.hook().to_uppercase();
+    let mut places = Vec::new();
+    for base in present.chains() {
+        let is_wanted = base.family == header(family) && base.table == "filter" && base.name == name;
+        let Some(program) = iptables_program(base).filter(|_| is_wanted) else { continue };
+        let Position { chain, index } = match group {
+            Group::Services => end_of_specific_rules(present, base),
+            Group::Cluster | Group::Replies => Position { chain: base, index: 0 },
+        };
+        places.push(Place { program, chain: chain.name.clone(), index });
+    }
+
+    if places.is_empty() {
+        let program = if family == Family::Inet { "iptables" } else { "ip6tables" };
+        places.push(Place { program: program.to_owned(), chain: name, index: 0 });
+    }
+    places
+}

@@ -1,0 +1,76 @@
+//! Writes the commands for nftables.
+//!
+//! A table of our own would be useless, because a packet that it accepts is still dropped by the administrator's. Each of
+//! the administrator's tables therefore gets a chain for each group, which one transaction refills.
+
+use lvs_core::internal::{Position, drops_unlisted_traffic, end_of_specific_rules, iptables_program};
+use lvs_core::runtime::firewall::{Chain, Ruleset};
+use lvs_core::shell::word;
+
+use super::rules::{Group, Rule, header};
+
+/// Returns `None` if no chain filters the incoming packets.
+pub(super) fn commands(rules: &[Rule], present: &Ruleset) -> Option<Vec<String>> {
+    filters(present, "input").next()?;
+
+    let mut lines = Vec::new();
+    for group in Group::ALL {
+        for base in filters(present, group.hook()) {
+            let is_member =
+                |rule: &&Rule| rule.group == group && ["inet", header(rule.family)].contains(&&*base.family);
+            let members: Vec<_> = rules.iter().filter(is_member).collect();
+            if members.is_empty() {
+                continue;
+            }
+
+            lines.push(group.comment().to_owned());
+            lines.extend(fill_chain(base, chain_name(group), &members));
+            let position = match group {
+                Group::Services => end_of_specific_rules(present, base),
+                Group::Cluster | Group::Replies => Position { chain: base, index: 0 },
+            };
+            lines.push(add_jump(position, chain_name(group)));
+        }
+    }
+    Some(lines)
+}
+
+/// Returns the base chains of a hook that make up the firewall, as opposed to those of fail2ban or iptables.
+fn filters<'a>(present: &'a Ruleset, hook: &'a str) -> impl Iterator<Item = &'a Chain> {
+    present.chains().iter().filter(move |chain| {
+        chain.hook.as_deref() == Some(hook)
+            && ["inet", "ip", "ip6"].contains(&chain.family.as_str())
+            && iptables_program(chain).is_none()
+            && (chain.table == "filter" || drops_unlisted_traffic(present, chain))
+    })
+}
+
+fn chain_name(group: Group) -> &'static str {
+    match group {
+        Group::Services => "lvs_services",
+        Group::Cluster => "lvs_cluster",
+        Group::Replies => "lvs_replies",
+    }
+}
+
+fn fill_chain(base: &Chain, name: &str, rules: &[&Rule]) -> Vec<String> {
+    let chain = format!("{} {} {name}", base.family, base.table);
+    let mut lines =
+        vec!["nft -f - <<'END'".to_owned(), format!("add chain {chain}"), format!("flush chain {chain}")];
+    for rule in rules {
+        lines.push(format!("add rule {chain} {} accept", rule.conditions.nft));
+    }
+    lines.push("END".to_owned());
+    lines
+}
+
+fn add_jump(Position { chain, index }: Position<'_>, target: &str) -> String {
+    let name = format!("{} {} {}", chain.family, word(&chain.table), word(&chain.name));
+    let next_handle = chain.rules.get(index).and_then(|rule| rule.rsplit_once("# handle "));
+    let command = match next_handle {
+        _ if index == 0 => format!("insert rule {name}"),
+        Some((_, handle)) => format!("insert rule {name} position {}", word(handle)),
+        None => format!("add rule {name}"),
+    };
+    format!("nft list chain {name} | grep 'jump {target}' >/dev/null ||\n  nft {command} jump {target}")
+}

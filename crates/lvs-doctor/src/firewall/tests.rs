@@ -1,0 +1,95 @@
+//! The decisions for sites that the lab's tests with real firewalls do not build.
+
+use lvs_core::conf::{Env, NoFiles, parse};
+
+use super::*;
+
+const DIRECTORS: &str = "10.0.0.1 10.0.0.2";
+const WEB: &str =
+    "virtual_server 10.0.0.100 80 {\nlb_kind DR\nprotocol TCP\nreal_server 10.0.0.11 80 {\n}\n}\n";
+
+fn instance(interface: &str, vip: &str, lines: &str) -> String {
+    format!(
+        "vrrp_instance {interface} {{\ninterface {interface}\nvirtual_router_id 51\nvirtual_ipaddress {{\n{vip}\n}}\n{lines}\n}}\n"
+    )
+}
+
+/// Returns the script for a host with 10.0.0.1 on eth0, 10.1.0.1 on eth1, and only IPv6 on eth2.
+fn printed(tool: Tool, text: &str, directors: &str, present: &Ruleset) -> Result<String> {
+    let config = parse("test", text.as_bytes(), &mut NoFiles, &Env::default()).0;
+    let addresses = [("eth0", "10.0.0.1"), ("eth1", "10.1.0.1"), ("eth2", "2001:db8::1")];
+    let mut site = Site {
+        table: site::table(&config),
+        addresses: addresses.map(|(name, address)| (name.to_owned(), address.parse().unwrap())).into(),
+        ..Site::default()
+    };
+    site.use_instances(config);
+    let directors: Vec<_> = directors.split(' ').map(|text| parse_director(text).unwrap()).collect();
+    script(tool, &site, &Traffic::of(&site, &directors)?, present)
+}
+
+/// Returns the conditions of the iptables rules for the directors' packets.
+fn messages(text: &str, directors: &str) -> Vec<String> {
+    let script = printed(Tool::Iptables, text, directors, &Ruleset::default()).unwrap();
+    let rules =
+        script.lines().filter_map(|line| line.split_once("-I INPUT 1 -s ")?.1.strip_suffix(" -j ACCEPT"));
+    rules.map(str::to_owned).collect()
+}
+
+#[test]
+fn floating_ip_needs_only_its_advertisements() {
+    let with = |lines| messages(&instance("eth0", "10.0.0.100", lines), "10.0.0.1");
+    assert_eq!(with("unicast_peer {\n10.9.0.2\n}"), ["10.0.0.1/32 -p 112", "10.9.0.2/32 -p 112"]);
+    assert_eq!(with("authentication {\nauth_type AH\nauth_pass x\n}"), ["10.0.0.1/32 -p 51"]);
+}
+
+#[test]
+fn ipv6_directors_send_from_link_local_addresses_and_sync_from_none() {
+    let site = instance("eth2", "2001:db8::100", "") + WEB;
+    let sync = "0.0.0.0/32 -d 224.0.0.81 -p udp --dport 8848";
+    assert_eq!(messages(&site, "2001:db8::1 2001:db8::2"), ["fe80::/10 -p 112", sync]);
+    assert_eq!(
+        messages(&site, "2001:db8::1 fe80::1 fe80::2"),
+        ["fe80::1/128 -p 112", "fe80::2/128 -p 112", sync]
+    );
+}
+
+#[test]
+fn addresses_that_would_split_the_cluster_are_refused() {
+    let site = instance("eth0", "10.0.0.100", "") + &instance("eth1", "10.1.0.100", "");
+    for (directors, reason) in [
+        ("10.0.0.2", "none of the addresses belongs to this host"),
+        ("10.0.0.1 10.0.0.100", "10.0.0.100 is a VIP"),
+        (DIRECTORS, "sends from 10.1.0.1 on eth1"),
+    ] {
+        let error = printed(Tool::Ufw, &site, directors, &Ruleset::default()).unwrap_err().to_string();
+        assert!(error.contains(reason), "{error}");
+    }
+    for text in ["0.0.0.0", "10.0.0.0/24", "224.0.0.18", "::1", "director"] {
+        assert!(parse_director(text).is_err(), "{text}");
+    }
+}
+
+#[test]
+fn firewalld_opens_the_ports_that_get_a_mark() {
+    let site = instance("eth0", "10.0.0.100", "") + &WEB.replace("10.0.0.100 80", "fwmark 7");
+    let opened = |conditions: &str| {
+        let saved = format!("*mangle\n-A PREROUTING {conditions} -j MARK --set-xmark 0x7/0xffffffff\n");
+        let script = printed(Tool::Firewalld, &site, DIRECTORS, &Ruleset::from_saved("ip", &saved)).unwrap();
+        let ports = script
+            .lines()
+            .filter_map(|line| line.split_once("10.0.0.100 port port=")?.1.strip_suffix(" accept'"));
+        (ports.map(str::to_owned).collect::<Vec<_>>().join(", "), script.contains("mark 7 stays closed"))
+    };
+    let ftp = "10000-20000 protocol=tcp, 21 protocol=tcp".to_owned();
+    assert_eq!(opened("-d 10.0.0.0/24 -p tcp -m multiport --dports 21,10000:20000"), (ftp, false));
+    assert_eq!(opened("-m set --match-set services dst,dst"), (String::new(), true));
+}
+
+#[test]
+fn another_tool_than_the_one_in_use_is_refused() {
+    let ufw = Ruleset::from_saved("ip", "*filter\n-A ufw-before-input -i lo -j ACCEPT\n");
+    let error = |tool, present| printed(tool, WEB, DIRECTORS, present).unwrap_err().to_string();
+    assert!(error(Tool::Iptables, &ufw).starts_with("ufw manages"));
+    assert!(error(Tool::Nftables, &Ruleset::default()).starts_with("nftables has no input chain"));
+}
