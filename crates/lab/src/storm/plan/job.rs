@@ -38,6 +38,8 @@ pub enum Job {
     Crash(Server, Duration),
     /// A server's host disappears for this time.
     Vanish(Server, Option<Duration>),
+    /// A server's application answers nothing for this time, while its kernel still accepts connections.
+    Hang(Server, Option<Duration>),
     /// Adds, edits or deletes a server in all services of both directors.
     Edit(Server, Tool, Option<u32>),
     /// An old script, which sets weight 0, stops the server for this time, and restores the weight at once.
@@ -76,6 +78,9 @@ impl fmt::Display for Job {
             Self::Vanish(server, time) => {
                 write!(f, "vanish {server} {}", show(time.as_ref().map(seconds), "forever"))
             }
+            Self::Hang(server, time) => {
+                write!(f, "hang {server} {}", show(time.as_ref().map(seconds), "forever"))
+            }
             Self::Edit(server, tool, weight) => write!(f, "edit {server} {tool} {}", show(*weight, "out")),
             Self::Script(server, tool, time) => write!(f, "script {server} {tool} {}", seconds(time)),
             Self::Save => f.write_str("save"),
@@ -108,6 +113,8 @@ impl FromStr for Job {
             ["crash", server, seconds] => Self::Crash(server.parse()?, time(seconds)?),
             ["vanish", server, "forever"] => Self::Vanish(server.parse()?, None),
             ["vanish", server, seconds] => Self::Vanish(server.parse()?, Some(time(seconds)?)),
+            ["hang", server, "forever"] => Self::Hang(server.parse()?, None),
+            ["hang", server, seconds] => Self::Hang(server.parse()?, Some(time(seconds)?)),
             ["edit", server, tool, to] => Self::Edit(server.parse()?, tool.parse()?, weight(to)?),
             ["script", server, tool, seconds] => Self::Script(server.parse()?, tool.parse()?, time(seconds)?),
             ["save"] => Self::Save,

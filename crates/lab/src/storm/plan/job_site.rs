@@ -33,6 +33,38 @@ pub(super) const JOB_KNOBS: &[Knob] = &[
     knob("no-root", SELDOM, FIXED),
 ];
 
+/// The settings that change only the timing of the checks.
+pub(super) const TIMING_KNOBS: &[Knob] = &[
+    // This service has settings of its own. With a keepalived.conf, that is only its reset time.
+    knob("own-service", &["none", "plain", "plain", "sticky", "udp"], FIXED),
+    knob("own-checks", &["same", "fast", "slow"], FIXED),
+    knob("own-reset", &["same", "0", "0", "30"], FIXED),
+    // The services that have `--suspect-after`.
+    knob("suspect-after", &["none", "none", "all", "all", "plain"], FIXED),
+];
+
+/// The timing of one service's checks. All times are in seconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Timing {
+    pub(crate) interval: u32,
+    pub(crate) timeout: u32,
+    pub(crate) retries: u32,
+    pub(crate) reset_after: Option<u32>,
+}
+
+impl Timing {
+    /// The time in which a server that has returned passes a check, even if an earlier attempt must time out first.
+    pub(crate) fn check_time(self) -> f64 {
+        f64::from(self.interval + self.timeout)
+    }
+
+    /// The time in which every change must take effect. The slowest is a lost host, whose timeouts are a second apart.
+    pub(crate) fn settling_time(self) -> f64 {
+        const MARGIN: u32 = 3;
+        f64::from(self.interval + (self.retries + 1) * self.timeout + self.retries + MARGIN)
+    }
+}
+
 /// The weight of each server in a table.
 pub(crate) type Weights = BTreeMap<Server, u32>;
 
@@ -127,27 +159,63 @@ impl JobSite {
         self.0.text("hash") == "sh"
     }
 
-    /// The seconds between two checks.
-    pub(crate) fn interval(&self) -> u32 {
-        self.0.get("interval")
+    /// The timing of the services that have no settings of their own.
+    pub(crate) fn common_timing(&self) -> Timing {
+        let reset_after = self.0.text("reset-after").parse().ok();
+        Timing { interval: self.0.get("interval"), timeout: 3, retries: 2, reset_after }
     }
 
-    /// The seconds in which a server that has returned passes a check, even if an earlier attempt must time out first.
+    pub(crate) fn timing(&self, service: Service) -> Timing {
+        let common = self.common_timing();
+        if self.0.text("own-service").parse() != Ok(service) {
+            return common;
+        }
+
+        // A service's `--reset-after` needs the common one.
+        let reset_after =
+            common.reset_after.map(|seconds| self.0.text("own-reset").parse().unwrap_or(seconds));
+        match self.0.text("own-checks") {
+            "fast" if self.has_rules() => Timing { interval: 1, timeout: 1, retries: 2, reset_after },
+            "slow" if self.has_rules() => Timing { interval: 8, timeout: 4, retries: 3, reset_after },
+            _ => Timing { reset_after, ..common },
+        }
+    }
+
+    /// Returns the longest of these times among the services.
+    pub(crate) fn longest(&self, time: impl Fn(Timing) -> f64) -> f64 {
+        self.services().into_iter().map(|service| time(self.timing(service))).fold(0.0, f64::max)
+    }
+
+    /// The [`Timing::check_time`] of the slowest service.
     pub(crate) fn check_time(&self) -> f64 {
-        f64::from(self.interval() + 3)
+        self.longest(Timing::check_time)
     }
 
-    /// The seconds of `--reset-after`.
-    pub(crate) fn reset_after(&self) -> Option<u32> {
-        self.0.text("reset-after").parse().ok()
+    pub(crate) fn has_reset_after(&self) -> bool {
+        self.common_timing().reset_after.is_some()
+    }
+
+    /// Returns true if the service's check sends a request. One that only connects passes while the application hangs.
+    pub(crate) fn detects_hangs(&self, service: Service) -> bool {
+        match service {
+            Service::Plain => self.is_on("health-page"),
+            Service::Udp => self.is_on("health-page") || self.has_rules(),
+            Service::Second => self.is_on("health-page") && !self.has_rules(),
+            Service::Sticky | Service::Other => false,
+        }
+    }
+
+    /// Returns true if `--suspect-after` covers the plain service.
+    pub(crate) fn suspects_hangs(&self) -> bool {
+        self.0.text("suspect-after") != "none"
     }
 
     pub(crate) fn shares_drains(&self) -> bool {
-        self.is_on("share-drains") && self.reset_after().is_some()
+        self.is_on("share-drains") && self.has_reset_after()
     }
 
-    /// The seconds in which every change must take effect. The slowest is a lost host, with three timeouts a second apart.
+    /// The [`Timing::settling_time`] of the slowest service.
     pub(crate) fn settling_time(&self) -> f64 {
-        f64::from(self.interval() + 14)
+        self.longest(Timing::settling_time)
     }
 }

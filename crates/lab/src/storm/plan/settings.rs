@@ -8,7 +8,7 @@ use std::str::FromStr;
 use lvs_core::addr::{Endpoint, Family, Prefix};
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey, Tunnel};
 
-use super::job_site::JOB_KNOBS;
+use super::job_site::{JOB_KNOBS, TIMING_KNOBS};
 use super::site::SITE_KNOBS;
 use super::topology::{MAIN_PORT, MOVING_VIP, SECOND_PORT, UDP_PORT};
 use super::{Director, Instance, Node, ParseError, Program, Server, keywords};
@@ -144,7 +144,7 @@ pub(super) const KNOBS: &[Knob] = &[
 ];
 
 pub(super) fn all_knobs() -> impl Iterator<Item = &'static Knob> {
-    KNOBS.iter().chain(SITE_KNOBS).chain(JOB_KNOBS)
+    KNOBS.iter().chain(SITE_KNOBS).chain(JOB_KNOBS).chain(TIMING_KNOBS)
 }
 
 /// One setting with a valid value, written as `name=value`.

@@ -11,13 +11,21 @@ use socket2::{Domain, Socket, Type};
 
 use crate::Host;
 
-const STOP_TOKEN: u64 = 0;
+const CONTROL_TOKEN: u64 = 0;
 const UDP_TOKEN: u64 = 1;
 const FIRST_LISTENER_TOKEN: u64 = 2;
 
+/// The commands on the control socket.
+const STOP: u8 = b'x';
+const PAUSE: u8 = b'p';
+const CONTINUE: u8 = b'c';
+/// This holds all connections of a pause, so that none fails to connect.
+const BACKLOG: i32 = 4096;
+
 /// A test server that runs in a thread. Dropping it closes all of its sockets.
 pub(super) struct Responder {
-    stop: UnixStream,
+    control: UnixStream,
+    is_paused: bool,
     thread: Option<JoinHandle<io::Result<()>>>,
 }
 
@@ -27,23 +35,34 @@ impl Responder {
         let start = || -> io::Result<Self> {
             let listen = |port: &u16| {
                 let socket = bind((Ipv6Addr::UNSPECIFIED, *port).into(), Type::STREAM)?;
-                socket.listen(128).map(|()| TcpListener::from(socket))
+                socket.listen(BACKLOG).map(|()| TcpListener::from(socket))
             };
             let listeners = tcp_ports.iter().map(listen).collect::<io::Result<Vec<_>>>()?;
             let udp = udp.map(|address| bind(address, Type::DGRAM).map(UdpSocket::from)).transpose()?;
-            let (stop, stopped) = UnixStream::pair()?;
+            let (control, commands) = UnixStream::pair()?;
             let name = host.name().to_owned();
-            let thread = thread::spawn(move || serve(&name, &listeners, udp.as_ref(), &stopped));
-            Ok(Self { stop, thread: Some(thread) })
+            let thread = thread::spawn(move || serve(&name, &listeners, udp.as_ref(), &commands));
+            Ok(Self { control, is_paused: false, thread: Some(thread) })
         };
         host.on_net(start).expect("the sockets of a responder")
+    }
+
+    /// Makes the server hang or continue. Returns true if that is a change.
+    pub(super) fn set_paused(&mut self, is_paused: bool) -> bool {
+        if is_paused == self.is_paused {
+            return false;
+        }
+
+        self.is_paused = is_paused;
+        self.control.write_all(&[if is_paused { PAUSE } else { CONTINUE }]).expect("a running responder");
+        true
     }
 }
 
 impl Drop for Responder {
     fn drop(&mut self) {
         // If the thread has failed, the probes report it.
-        let _ = self.stop.write_all(b"x");
+        let _ = self.control.write_all(&[STOP]);
         let _ = self.thread.take().map(JoinHandle::join);
     }
 }
@@ -61,10 +80,10 @@ fn serve(
     name: &str,
     listeners: &[TcpListener],
     udp: Option<&UdpSocket>,
-    stopped: &UnixStream,
+    control: &UnixStream,
 ) -> io::Result<()> {
     let mut poll = Poll::new()?;
-    poll.add(stopped, STOP_TOKEN, Interest::Read)?;
+    poll.add(control, CONTROL_TOKEN, Interest::Read)?;
     udp.map(|udp| poll.add(udp, UDP_TOKEN, Interest::Read)).transpose()?;
     let listeners: BTreeMap<_, _> = (FIRST_LISTENER_TOKEN..).zip(listeners).collect();
     for (token, listener) in &listeners {
@@ -75,8 +94,10 @@ fn serve(
     loop {
         poll.wait(None, &mut events)?;
         for token in events.iter().map(|event| event.token) {
-            if token == STOP_TOKEN {
-                return Ok(());
+            if token == CONTROL_TOKEN {
+                if !wait_while_paused(control)? {
+                    return Ok(());
+                }
             } else if let Some(udp) = udp.filter(|_| token == UDP_TOKEN) {
                 // The client reports a missing reply.
                 let _ =
@@ -94,6 +115,15 @@ fn serve(
             }
         }
     }
+}
+
+/// Reads a command, and after a pause the next one. Returns false if the server must stop.
+fn wait_while_paused(mut control: &UnixStream) -> io::Result<bool> {
+    let mut command = [PAUSE];
+    while command == [PAUSE] {
+        control.read_exact(&mut command)?;
+    }
+    Ok(command == [CONTINUE])
 }
 
 /// Answers one request, and returns true if the connection stays open.

@@ -5,8 +5,13 @@ use super::{Ledger, Seconds, State};
 use crate::storm::check::{Invariant, Violation};
 use crate::storm::plan::{Server, Service, Sysctl};
 
-/// The settling time, the time of `--reset-after`, and a client's retransmissions all fit into this.
+/// A settling time of up to [`USUAL_SETTLING_TIME`], that of `--reset-after`, and a client's retransmissions all fit into this.
 const PATIENCE: Seconds = 70.0;
+const USUAL_SETTLING_TIME: Seconds = 20.0;
+/// The time of `--suspect-after`, the checks' jitter and a margin.
+const SUSPICION_TIME: Seconds = 2.5;
+/// A slow pass among this many checks delays a suspicion.
+const REMEMBERED_CHECKS: f64 = 10.0;
 /// A fault that is shorter than this ends before the second retry of a check.
 const BRIEF_FAULT: Seconds = 2.0;
 /// A fault that is shorter than this ends before `--reset-after 30s` removes the server, even with slow checks.
@@ -40,7 +45,12 @@ pub(crate) struct Failure {
 impl Failure {
     /// Checks that a fault explains the first failed request.
     pub(crate) fn check_cause(&self, ledger: &Ledger) -> Option<Violation> {
-        let period = (self.since - ledger.site.settling_time(), ledger.now);
+        if self.is_after_suspicion(ledger) {
+            let detail = format!("despite --suspect-after: {} reached a hung server", self.client());
+            return Some(Invariant::Lossless.violated(detail));
+        }
+
+        let period = (self.since - ledger.site.timing(self.service).settling_time(), ledger.now);
         let mut outages = ledger.between(&[State::Outage], self.server, period);
         let causes = [State::Cut, State::Unknown, State::Lapsed, State::NoServer];
         // doc/operating.md: a roll loses requests with sticky sessions behind a proxy. tcpcheck(8), --grace: UDP flows
@@ -48,18 +58,55 @@ impl Failure {
         let suffers_from_rolls =
             self.service == Service::Udp || (self.kind, self.service) == (ClientKind::Proxy, Service::Sticky);
 
-        let is_explained = outages.any(|outage| outage.start > self.since - PATIENCE)
+        let is_explained = outages.any(|outage| outage.start > self.since - self.patience(ledger))
+            || (!ledger.site.detects_hangs(self.service)
+                && ledger.held_since(&[State::Hung], self.server, self.since))
             || ledger.held_since(&causes, self.server, period.0)
             || (suffers_from_rolls && ledger.held_since(&[State::Roll], None, period.0));
         Invariant::Lossless.require(is_explained, || format!("{} failed without a fault", self.client()))
     }
 
+    /// tcpcheck(8), --suspect-after: new clients avoid a hung server while at least half of the weight answers.
+    fn is_after_suspicion(&self, ledger: &Ledger) -> bool {
+        let (site, timing) = (&ledger.site, ledger.site.timing(self.service));
+        let is_covered = (self.kind, self.service) == (ClientKind::New, Service::Plain)
+            && site.suspects_hangs()
+            && site.detects_hangs(self.service)
+            && *ledger.table() == site.initial_weights();
+
+        let interval = f64::from(timing.interval);
+        let hang = ledger.lone_hang(REMEMBERED_CHECKS * interval + timing.settling_time());
+        is_covered && hang.is_some_and(|hang| self.since > hang.start + interval + SUSPICION_TIME)
+    }
+
+    /// A hung server has acknowledged a pool's request. If its host then disappears, neither side ever sends again.
+    fn awaits_lost_answer(&self, ledger: &Ledger) -> bool {
+        let mut hangs = ledger.between(&[State::Hung], self.server, (self.since, ledger.now));
+        self.kind == ClientKind::Pool
+            && hangs.any(|hang| {
+                ledger.between(&[State::Off], hang.server, (hang.start, hang.end)).next().is_some()
+            })
+    }
+
+    fn patience(&self, ledger: &Ledger) -> Seconds {
+        PATIENCE + (ledger.site.timing(self.service).settling_time() - USUAL_SETTLING_TIME).max(0.0)
+    }
+
     /// Checks that the client has not been failing for too long. Unless the retransmissions of a pool are capped,
     /// TCP's backoff can double its wait.
     pub(crate) fn check_duration(&self, ledger: &Ledger, has_capped_backoff: bool) -> Option<Violation> {
+        if self.awaits_lost_answer(ledger) {
+            return None;
+        }
+
         // Each of these states starts the wait again when it ends.
         let mut delays = vec![State::NoServer, State::Unknown];
-        match (self.kind, ledger.site.reset_after()) {
+        // doc/checks.md: a check that only connects overlooks an application that listens but fails. README.md, "Downtime":
+        // a pool needs a timeout of its own to leave a hung one, because it sends nothing that could be reset.
+        if !ledger.site.detects_hangs(self.service) || self.kind == ClientKind::Pool {
+            delays.push(State::Hung);
+        }
+        match (self.kind, ledger.site.timing(self.service).reset_after) {
             (ClientKind::New, _) => {}
             // tcpcheck(8), "Resetting the connections of a failed server": by default, they hang until it returns.
             (_, None) => delays.extend([State::Down, State::Deleted]),
@@ -74,7 +121,7 @@ impl Failure {
         let start = ends.chain(faults).fold(self.since, Seconds::max);
         let backoff = if has_capped_backoff || self.kind != ClientKind::Pool { 0.0 } else { 120.0 };
 
-        Invariant::Stranded.require(ledger.now - start <= PATIENCE + backoff, || {
+        Invariant::Stranded.require(ledger.now - start <= self.patience(ledger) + backoff, || {
             let deleted = ledger.held_since(&[State::Deleted], self.server, self.since);
             let cause = if deleted { "after a deletion" } else { "without a deletion" };
             format!("{cause}: {} has been failing since {:.0} s", self.client(), self.since)
@@ -149,7 +196,7 @@ impl Move<'_> {
         let setters =
             [State::Set(Sysctl::QuiescentTemplate), State::Roll, State::Evacuation, State::KilledRoll];
         // A suspect keeps weight 0 until its next check.
-        let delay = f64::from(ledger.site.interval()) + 1.0;
+        let delay = f64::from(ledger.site.timing(self.service).interval) + 1.0;
         self.visits.iter().any(|visit| {
             let period = (visit - delay, visit + VISIT_TIME);
             let is_declined = ledger.declined.is_some_and(|(server, _)| server == self.from);
@@ -160,8 +207,13 @@ impl Move<'_> {
 
     /// tcpcheck(8), "Resetting the connections of a failed server".
     fn is_excused_by(&self, ledger: &Ledger, fault: &Span) -> bool {
+        let timing = ledger.site.timing(self.service);
+        if ledger.is_hang(fault) && !ledger.site.detects_hangs(self.service) {
+            return false;
+        }
+
         // A check may not notice the pause between two faults.
-        let pause = f64::from(ledger.site.interval()) + 1.0;
+        let pause = f64::from(timing.interval) + 1.0;
         let around = (fault.start - pause, fault.end + pause);
         let is_repeated = ledger.between(&[State::Down], Some(self.from), around).count() > 1;
         let length = fault.end - fault.start;
@@ -172,7 +224,7 @@ impl Move<'_> {
         // The server is removed at once if another one with weight 0 may have sticky clients, also in another service.
         let recent = (fault.start - ledger.site.settling_time(), around.1);
         let mut others = ledger.between(&[State::Zero, State::Drained, State::Down], None, recent);
-        let is_removed = ledger.site.reset_after().is_none_or(|seconds| seconds == 0)
+        let is_removed = timing.reset_after.is_none_or(|seconds| seconds == 0)
             || length > SHORT_FAULT
             || is_repeated
             || ledger.site.is_on("other-service")

@@ -16,6 +16,8 @@ pub(crate) enum State {
     Down,
     /// Its host is off the network.
     Off,
+    /// It is down because its application hangs. Each such span has an equal one of [`State::Down`].
+    Hung,
     /// It is down although it may have had clients.
     Outage,
     /// It is not in the admin's table.
@@ -149,6 +151,26 @@ impl Ledger {
     /// Returns true if one of the states holds, or has ended within the site's settling time.
     pub(crate) fn held_lately(&self, states: &[State], server: Option<Server>) -> bool {
         self.held_since(states, server, self.now - self.site.settling_time())
+    }
+
+    /// Returns true if the server is down for another reason than a hang.
+    pub(crate) fn is_stopped(&self, server: Server) -> bool {
+        self.between(&[State::Down], Some(server), (self.now, self.now)).any(|fault| !self.is_hang(fault))
+    }
+
+    /// Returns true if a span records a hang.
+    pub(super) fn is_hang(&self, span: &Span) -> bool {
+        let period = (span.start, span.end);
+        self.between(&[State::Hung], span.server, period).any(|hang| (hang.start, hang.end) == period)
+    }
+
+    /// Returns the hang that lasts now, if nothing else has held on the site for `quiet_time` before it, or since.
+    pub(super) fn lone_hang(&self, quiet_time: Seconds) -> Option<&Span> {
+        let hang = self.between(&[State::Hung], None, (self.now, self.now)).next()?;
+        let mut recent = self.spans.iter().filter(|span| span.end > hang.start - quiet_time);
+        recent
+            .all(|span| (span.server, span.start) == (hang.server, hang.start) && self.is_hang(span))
+            .then_some(hang)
     }
 
     /// Returns when a span last began or ended. A failover changes no table.

@@ -71,8 +71,10 @@ fn disobedience(
 
 /// Returns the time after a change in which the directors' timers can make their tables differ.
 pub(crate) fn history_time(ledger: &Ledger) -> Seconds {
-    let reset_after = ledger.site.reset_after().filter(|_| ledger.holds(&[State::Down], None));
-    ledger.site.settling_time() + f64::from(reset_after.unwrap_or(0))
+    let has_fault = ledger.holds(&[State::Down], None);
+    ledger.site.longest(|timing| {
+        timing.settling_time() + f64::from(timing.reset_after.filter(|_| has_fault).unwrap_or(0))
+    })
 }
 
 /// Checks that two directors with the same orders have the same table, whenever each of them has started.

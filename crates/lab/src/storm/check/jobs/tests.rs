@@ -97,6 +97,60 @@ fn pool_must_leave_a_dead_server_only_with_reset_after() {
     assert!(!is_stranded(&ledger(&[fault[0], fault[1], (State::Restart, None, 150.0, 2.0)])));
 }
 
+fn hang(start: Seconds, length: Seconds) -> [Entry; 3] {
+    [State::Down, State::Outage, State::Hung].map(|state| (state, Some(S1), start, length))
+}
+
+#[test]
+fn each_service_is_judged_by_its_own_times() {
+    let fault = [(State::Down, Some(S1), 100.0, 10.0)];
+    assert!(may_move(&ledger_of("own-service=sticky own-reset=0", &fault), 150.0));
+    assert!(!may_move(&ledger_of("own-service=plain own-reset=0", &fault), 150.0));
+
+    let outage = [(State::Outage, Some(S1), 160.0, 10.0)];
+    let is_explained = |settings| pool_failure(195.0).check_cause(&ledger_of(settings, &outage)).is_none();
+    assert!(is_explained("own-service=plain own-checks=slow"));
+    assert!(!is_explained("own-service=sticky own-checks=slow"));
+}
+
+#[test]
+fn detected_hang_excuses_only_a_stranded_pool_and_no_sticky_move() {
+    let is_stranded = |kind, settings| {
+        let failure = Failure { kind, ..pool_failure(101.0) };
+        failure.check_duration(&ledger_of(settings, &hang(100.0, FOREVER)), true).is_some()
+    };
+    assert!(is_stranded(ClientKind::Proxy, "health-page=1"));
+    assert!(!is_stranded(ClientKind::Proxy, "health-page=0"));
+    assert!(!is_stranded(ClientKind::Pool, "health-page=1"));
+    assert!(!may_move(&ledger_of("health-page=1", &hang(100.0, 45.0)), 120.0));
+}
+
+#[test]
+fn pool_may_wait_forever_only_if_the_host_disappears_during_the_hang() {
+    for (start, is_stranded) in [(60.0, false), (80.0, true)] {
+        let ledger = ledger(&[&hang(50.0, 20.0)[..], &[(State::Off, Some(S1), start, FOREVER)]].concat());
+        assert_eq!(pool_failure(51.0).check_duration(&ledger, true).is_some(), is_stranded);
+    }
+}
+
+#[test]
+fn new_clients_must_avoid_a_hung_server_soon_with_suspect_after() {
+    let fails = |settings, entries: &[Entry], since| {
+        let failure = Failure { kind: ClientKind::New, service: Service::Plain, server: None, since };
+        failure.check_cause(&ledger_of(&format!("health-page=1 {settings}"), entries)).is_some()
+    };
+    let hang = hang(190.0, FOREVER);
+
+    assert!(fails("suspect-after=all", &hang, 196.0));
+    assert!(!fails("suspect-after=all", &hang, 191.0));
+    assert!(!fails("suspect-after=none", &hang, 196.0));
+    assert!(!fails(
+        "suspect-after=all",
+        &[&hang[..], &[(State::Drained, Some(S2), 50.0, FOREVER)]].concat(),
+        196.0
+    ));
+}
+
 #[test]
 fn deletion_must_hold_in_every_service_once_it_has_settled() {
     let mut ledger = ledger(&[(State::Job, Some(S1), 195.0, 1.0)]);

@@ -56,7 +56,9 @@ pub(crate) fn options(site: &JobSite, director: Director, program: Program) -> S
     if program == Program::Vrrpd {
         options.push(only_if(site.is_on("follow-checks"), "--follow-checks"));
     } else {
-        options.extend(site.reset_after().map(|seconds| format!("--reset-after {seconds}s")));
+        options.extend(site.common_timing().reset_after.map(|seconds| format!("--reset-after {seconds}s")));
+        options.extend(site.services().into_iter().flat_map(|service| own_options(site, service)));
+        options.push(suspect_option(site));
         options.push(only_if(site.shares_drains(), "--share-drains"));
     }
     options.retain(|option| !option.is_empty());
@@ -66,11 +68,31 @@ pub(crate) fn options(site: &JobSite, director: Director, program: Program) -> S
 fn check_options(site: &JobSite) -> Vec<String> {
     let page = format!("http://{}/healthz", Instance::A.vip());
     vec![
-        format!("--rules {} --interval {}s", path(site), site.interval()),
+        format!("--rules {} --interval {}s", path(site), site.common_timing().interval),
         only_if(site.is_on("health-page"), format!("--check {}={page}", Service::Plain.address())),
         only_if(site.is_on("udp"), format!("--check {}=http://:{MAIN_PORT}/healthz", Service::Udp.address())),
         only_if(site.is_on("via-vip"), "--via vip"),
     ]
+}
+
+/// Returns the options in which a service differs from the others.
+fn own_options(site: &JobSite, service: Service) -> [String; 4] {
+    let (own, common, name) = (site.timing(service), site.common_timing(), service.address());
+    [
+        only_if(own.interval != common.interval, format!("--interval {name}={}s", own.interval)),
+        only_if(own.timeout != common.timeout, format!("--timeout {name}={}s", own.timeout)),
+        only_if(own.retries != common.retries, format!("--retries {name}={}", own.retries)),
+        only_if(
+            own.reset_after != common.reset_after,
+            format!("--reset-after {name}={}s", own.reset_after.unwrap_or(0)),
+        ),
+    ]
+}
+
+fn suspect_option(site: &JobSite) -> String {
+    let is_for_one = site.has_rules() && site.0.text("suspect-after") == "plain";
+    let prefix = only_if(is_for_one, format!("{}=", Service::Plain.address()));
+    only_if(site.suspects_hangs(), format!("--suspect-after {prefix}500ms"))
 }
 
 fn priority(site: &JobSite, director: Director, instance: Instance) -> u8 {
@@ -92,7 +114,7 @@ fn instance(site: &JobSite, director: Director, instance: Instance) -> String {
 fn virtual_server(site: &JobSite, service: Service, weights: &Weights) -> String {
     let (vip, port) = (service.address().ip(), service.address().port());
     let mut body = vec![
-        format!("delay_loop {}", site.interval()),
+        format!("delay_loop {}", site.common_timing().interval),
         format!("protocol {}", if service == Service::Udp { "UDP" } else { "TCP" }),
         format!("lb_kind DR\nlb_algo {}", if site.is_hashed() { "sh\nsh-fallback" } else { "rr" }),
         only_if(service.is_persistent(), format!("persistence_timeout {PERSISTENCE_TIMEOUT}")),

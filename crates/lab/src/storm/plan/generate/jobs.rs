@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use crate::rng::Rng;
-use crate::storm::plan::job_site::JOB_KNOBS;
+use crate::storm::plan::job_site::{JOB_KNOBS, TIMING_KNOBS};
 use crate::storm::plan::{
     Action, Job, JobSite, Place, Program, RollEnd, Schedule, Server, Setting, Settings, Step, Sysctl, Tool,
 };
@@ -39,7 +39,28 @@ pub(super) fn generate(seed: u64, incidents: usize) -> Schedule {
         steps.push(Step { delay: Duration::from_millis(at - previous), action: Action::Job(job) });
         previous = at;
     }
-    Schedule { settings: timeline.site.0, steps }
+    let mut schedule = Schedule { settings: timeline.site.0, steps };
+    vary_timing_and_faults(&mut schedule, &mut timeline.rng);
+    schedule
+}
+
+/// Chooses the timing of the checks, and turns some lost hosts and crashes into hangs if a health page can show those.
+fn vary_timing_and_faults(schedule: &mut Schedule, rng: &mut Rng) {
+    for knob in TIMING_KNOBS {
+        schedule.settings.set(Setting { knob, value: rng.pick(knob.values) });
+    }
+    if !schedule.settings.is_on("health-page") {
+        return;
+    }
+
+    for step in &mut schedule.steps {
+        let hang = match step.action {
+            Action::Job(Job::Vanish(server, time)) if rng.percent(40) => Job::Hang(server, time),
+            Action::Job(Job::Crash(server, time)) if rng.percent(20) => Job::Hang(server, Some(time)),
+            _ => continue,
+        };
+        step.action = Action::Job(hang);
+    }
 }
 
 fn settings(rng: &mut Rng) -> Settings {

@@ -2,7 +2,7 @@ use std::collections::BTreeSet;
 
 use super::*;
 use crate::storm::plan::SiteOp;
-use crate::storm::plan::job_site::JOB_KNOBS;
+use crate::storm::plan::job_site::{JOB_KNOBS, TIMING_KNOBS};
 use crate::storm::plan::site::SITE_KNOBS;
 
 fn schedules(mode: Mode) -> impl Iterator<Item = Schedule> {
@@ -90,7 +90,7 @@ fn endurance_rounds_keep_daemons_running_and_restore_the_configuration() {
 #[test]
 fn every_site_and_every_kind_of_job_occurs() {
     let all: Vec<_> = (1..=150).map(|seed| generate(Mode::Jobs, seed, JOB_INCIDENTS)).collect();
-    for knob in JOB_KNOBS.iter().filter(|knob| knob.name != "jobs") {
+    for knob in JOB_KNOBS.iter().chain(TIMING_KNOBS).filter(|knob| knob.name != "jobs") {
         for value in knob.values {
             assert!(all.iter().any(|s| s.settings.text(knob.name) == *value), "{}={value}", knob.name);
         }
@@ -100,6 +100,6 @@ fn every_site_and_every_kind_of_job_occurs() {
     let names: BTreeSet<_> = all.iter().flat_map(|schedule| &schedule.steps).map(name).collect();
     assert_eq!(
         Vec::from_iter(names).join(" "),
-        "apply crash drain edit evacuate kill other reboot release restart resume roll save script sysctl vanish"
+        "apply crash drain edit evacuate hang kill other reboot release restart resume roll save script sysctl vanish"
     );
 }

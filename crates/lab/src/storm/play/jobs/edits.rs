@@ -95,7 +95,7 @@ impl Site {
         // tcpcheck(8), "The running table": without `--reset-after`, a server that has left to free its sticky clients or
         // UDP flows returns only when a check passes, and a script with the original ipvsadm must wait for that.
         let may_have_left = self.settings.has_rules()
-            && self.settings.reset_after().is_none()
+            && !self.settings.has_reset_after()
             && (self.settings.is_on("sticky") || self.settings.is_on("udp"));
         if may_have_left && tool == Tool::Ipvsadm {
             self.sleep(self.settings.check_time()).await;
@@ -117,6 +117,11 @@ impl Site {
         for state in [State::Down, State::Outage].into_iter().chain(is_off.then_some(State::Off)) {
             self.record().begin_for(state, Some(server), time);
         }
+    }
+
+    pub(super) fn hang_server(&self, server: Server, time: Seconds) {
+        self.stop_server(server, time, false);
+        self.record().begin_for(State::Hung, Some(server), time);
     }
 
     /// Saves the table. The caller holds [`Lock::Table`].

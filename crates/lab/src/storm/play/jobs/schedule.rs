@@ -1,5 +1,7 @@
 //! The phases of a run: the jobs, a failover that tests the backup, and the repair of the site.
 
+use std::time::Duration;
+
 use super::clients::Clients;
 use super::site::{Lock, Site};
 use super::tasks::{self, Task, join, until};
@@ -22,6 +24,12 @@ pub(in crate::storm::play) fn play(schedule: &Schedule, journal: &Journal) -> u6
     let mut settings = schedule.settings.clone();
     if !programs::offers("tcpcheck watch --help", "--share-drains") {
         settings.set("share-drains=0".parse().expect("a valid setting"));
+    }
+    // This option came with the settings per service.
+    if !programs::offers("tcpcheck watch --help", "--suspect-after") {
+        for setting in ["own-service=none", "suspect-after=none"] {
+            settings.set(setting.parse().expect("a valid setting"));
+        }
     }
     let site = Site::new(JobSite(settings), journal);
 
@@ -90,7 +98,7 @@ impl Site {
         self.journal.note("repairing".to_owned());
         let has_fault = self.ledger().holds(&[State::Down], None);
         for &server in self.settings.servers() {
-            self.set(&[State::Down, State::Off, State::Outage], server, false);
+            self.set(&[State::Down, State::Off, State::Hung, State::Outage], server, false);
         }
         if has_fault {
             self.sleep(self.settings.check_time()).await;
@@ -142,15 +150,14 @@ impl Site {
         let _locks = self.lock(self.locks_for(job, &servers)).await;
         self.journal.note(format!("> {job}"));
         let mut spans = Vec::new();
-        if !matches!(job, Job::Crash(..) | Job::Vanish(..) | Job::Other(..)) {
+        if !matches!(job, Job::Crash(..) | Job::Vanish(..) | Job::Hang(..) | Job::Other(..)) {
             spans.extend(servers.iter().flat_map(|server| self.begin(&[State::Job], Some(*server))));
         }
 
         match *job {
             Job::Crash(server, time) => self.stop_server(server, time.as_secs_f64(), false),
-            Job::Vanish(server, time) => {
-                self.stop_server(server, time.map_or(Seconds::INFINITY, |time| time.as_secs_f64()), true);
-            }
+            Job::Vanish(server, time) => self.stop_server(server, seconds_or_forever(time), true),
+            Job::Hang(server, time) => self.hang_server(server, seconds_or_forever(time)),
             Job::Edit(server, tool, weight) => drop(self.edit(server, tool, weight).await),
             Job::Script(server, tool, time) => self.script(server, tool, time.as_secs_f64()).await,
             Job::Save => {
@@ -169,7 +176,7 @@ impl Site {
             Job::Reboot => self.reboot().await,
             Job::Other(server, weight) => self.edit_other_service(server, weight).await,
         }
-        if let Job::Crash(_, time) | Job::Vanish(_, Some(time)) = job {
+        if let Job::Crash(_, time) | Job::Vanish(_, Some(time)) | Job::Hang(_, Some(time)) = job {
             self.sleep(time.as_secs_f64()).await;
         }
         self.end(&spans);
@@ -178,7 +185,7 @@ impl Site {
     /// Returns what a job waits for. A fault waits for nothing.
     fn locks_for(&self, job: &Job, servers: &[Server]) -> Vec<Lock> {
         let (mut locks, servers) = match job {
-            Job::Crash(..) | Job::Vanish(..) | Job::Other(..) => return Vec::new(),
+            Job::Crash(..) | Job::Vanish(..) | Job::Hang(..) | Job::Other(..) => return Vec::new(),
             Job::Roll(..) | Job::Evacuate(..) => (vec![Lock::Sysctls], servers),
             // tcpcheck(8), "Directors that do not share their drains": the backup knows nothing of a running job.
             Job::Release | Job::Reboot | Job::Restart(_, Program::Vrrpd)
@@ -196,10 +203,15 @@ impl Site {
     }
 }
 
+fn seconds_or_forever(time: Option<Duration>) -> Seconds {
+    time.map_or(Seconds::INFINITY, |time| time.as_secs_f64())
+}
+
 fn servers_of(job: &Job) -> Vec<Server> {
     match *job {
         Job::Crash(server, _)
         | Job::Vanish(server, _)
+        | Job::Hang(server, _)
         | Job::Edit(server, ..)
         | Job::Script(server, ..)
         | Job::Apply(server, _)

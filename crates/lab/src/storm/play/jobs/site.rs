@@ -111,7 +111,7 @@ impl Site {
         self.directors.borrow_mut().insert(id, director);
     }
 
-    /// Advances the clock, and stops or starts the servers as the ledger says.
+    /// Advances the clock, and stops, pauses or starts the servers as the ledger says.
     pub(super) fn tick(&self) {
         let mut ledger = self.record();
         ledger.now = clock::now().since(self.start).as_secs_f64();
@@ -124,7 +124,7 @@ impl Site {
                 self.network.borrow_mut().set_cable(Node::Server(server), !is_off);
             }
 
-            let is_down = ledger.holds(&[State::Down], Some(server));
+            let is_down = ledger.is_stopped(server);
             if is_down == applications.contains_key(&server) {
                 self.journal.note(format!("{server} {}", if is_down { "stops" } else { "starts" }));
             }
@@ -134,7 +134,13 @@ impl Site {
                 let (host, ports) =
                     (&self.hosts[&Node::Server(server)], [MAIN_PORT, SECOND_PORT, OTHER_PORT]);
                 let start = || Responder::start(host, &ports, Some(Service::Udp.address()));
-                applications.entry(server).or_insert_with(start);
+                let (application, is_hung) = (
+                    applications.entry(server).or_insert_with(start),
+                    ledger.holds(&[State::Hung], Some(server)),
+                );
+                if application.set_paused(is_hung) {
+                    self.journal.note(format!("{server} {}", if is_hung { "hangs" } else { "continues" }));
+                }
             }
         }
     }
