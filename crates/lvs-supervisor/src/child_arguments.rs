@@ -41,7 +41,7 @@ mod tests {
 
     #[test]
     fn variables_add_options_and_replace_defaults() {
-        let options = options("--socket=lan --record '/a b'", " --ipvs  --via vip ").unwrap();
+        let options = options("--socket=lan --record '/a b'", " --ipvs\r\n\t--via vip ").unwrap();
         assert_eq!(options.socket, "lan");
         assert_eq!(
             vrrpd(&options, &options.socket),
