@@ -4,6 +4,10 @@
 # This runs `./update SERVER` while that server has no clients. It stops at the
 # first failure, and leaves a server that does not come back drained.
 #
+# Prefer `tcpcheck roll`. This script does not verify that this director holds
+# the VIP, or that an updated server stays up, and a failed check during a drain
+# breaks that server's connections.
+#
 # --evacuate keeps a proxy's sticky sessions on one server. It removes each
 # server from the table for its update, so with the scheduler sh it needs
 # --share-drains: otherwise the directors would hash differently afterwards.
