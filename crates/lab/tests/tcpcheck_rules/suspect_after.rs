@@ -104,6 +104,29 @@ fn hung_server_gets_its_clients_back_if_the_other_hangs_too() {
 }
 
 #[test]
+fn overdue_server_has_not_failed_for_scripts_drains_and_the_doctor() {
+    let site = WebSite::new();
+    let host = &site.director;
+    let _daemon = watch(&site, CHECKS);
+    hang(&site);
+
+    let doctor = host.run("lvs-doctor --json").stdout;
+    let report: serde_json::Value = serde_json::from_str(&doctor).expect(&doctor);
+    assert!(doctor.contains("server-suspected"), "{doctor}");
+    assert!(!report["problems"].to_string().contains("server-suspected"), "{doctor}");
+
+    expect(host, "tcpcheck drain 10.0.0.2 --require-quorum", 0, "");
+    site.expect(&[(1, 1), (2, 0)]);
+    host.ok("tcpcheck resume 10.0.0.2");
+    site.expect(DIVERTED);
+
+    let rebuilt = host.sh("ipvsctl -Sn >/run/saved && ipvsctl -C && ipvsctl -R </run/saved");
+    assert_eq!(rebuilt.status, 0, "{rebuilt}");
+    assert_eq!(weights(host).len(), 2);
+    site.expect(DIVERTED);
+}
+
+#[test]
 fn pause_of_the_daemon_makes_no_server_overdue() {
     let site = WebSite::new();
     let daemon = site.start(&format!("tcpcheck watch {CHECKS} --suspect-after 4s"));

@@ -147,6 +147,9 @@ pub struct Server {
     /// Why passive failure detection diverts new clients from the server, if it does.
     #[serde(default)]
     pub suspected: Option<String>,
+    /// True if it is suspected only because of `--suspect-after`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub overdue: bool,
     /// True if `--brake`, `--rules` or `--fail-open` keeps the server in the table although it is down.
     pub kept: bool,
     /// Seconds since the server last went up or down, or since the daemon started.

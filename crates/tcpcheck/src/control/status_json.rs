@@ -6,7 +6,7 @@ use lvs_protocol::tcpcheck::{Check, Outage, Server, Service, SilentVip, Status};
 
 use crate::checks::Task;
 use crate::checks::http::mask_option;
-use crate::checks::outcome::Outcome;
+use crate::checks::outcome::{Outcome, Reason};
 use crate::config::build_checks::ServerId;
 use crate::config::check_options::masked;
 use crate::config::service_names::name;
@@ -70,13 +70,16 @@ fn server(
         let reason = probe.reason.as_ref().map(|why| format!("{why}; this probe is ignored"));
         checks.push(Check { reason, ..probe });
     }
+
+    let suspicion = monitor.suspicion(id).filter(|_| health.suspected);
     Server {
         address: server.endpoint.to_string(),
         up: health.up,
         weight: monitor.services()[id.vs as usize].manual_weight(id.rs).unwrap_or(health.effective(server)),
         drained: health.drained,
         removed: health.removed,
-        suspected: monitor.suspicion(id).filter(|_| health.suspected).map(|why| why.to_string()),
+        overdue: matches!(suspicion, Some(Reason::Overdue(_))),
+        suspected: suspicion.map(|why| why.to_string()),
         kept: health.kept,
         since: ago(monitor.server(id).changed(), now),
         drained_for: health.drained.then(|| ago(monitor.server(id).drain_changed(), now)),

@@ -60,7 +60,7 @@ impl WithheldServers {
         for service in monitor.services() {
             for (id, server, state) in service.servers() {
                 let address = SocketAddr::new(server.endpoint.addr, server.endpoint.port);
-                if state.health().suspected || !state.counts_as_up() {
+                if monitor.is_failing_suspect(id) || !state.counts_as_up() {
                     failed.insert(address, BTreeSet::new());
                 } else {
                     serving.push((address, service.keys(), monitor.checks_of(id).next().is_some()));

@@ -131,7 +131,11 @@ fn real_server(evidence: &Evidence, service: &CheckedService, server: &CheckedSe
             (Critical, Code::ServerKept, format!("is down but still gets clients: {reason}"))
         }
         _ if !server.up => (Warning, Code::ServerDown, format!("is down: {reason}")),
-        Some(why) => (Warning, Code::ServerSuspected, format!("gets no new clients: {why}")),
+        Some(why) => {
+            // A working server can have one slow check.
+            let severity = if server.overdue { Note } else { Warning };
+            (severity, Code::ServerSuspected, format!("gets no new clients: {why}"))
+        }
         None => return,
     };
     let is_symptom = code == Code::ServerDown && !service.quorum;

@@ -115,12 +115,11 @@ impl Monitor {
         health.quorum
     }
 
-    /// Returns true if a server is up and not suspected, and none of its checks is retrying after a failure.
+    /// Returns true if a server is up, and neither fails a fast probe nor retries a check after a failure.
     pub(crate) fn is_passing(&self, id: ServerId) -> bool {
-        let health = self.server(id).health();
         let is_retrying =
             !self.is_suspended(id.vs) && self.checks_of(id).any(|check| check.state.failures() > 0);
-        health.up && !health.suspected && !is_retrying
+        self.server(id).health().up && !self.is_failing_suspect(id) && !is_retrying
     }
 
     /// Replaces the drain list and adds an event for each server whose state changes.

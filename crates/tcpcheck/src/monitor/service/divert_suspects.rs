@@ -196,6 +196,11 @@ impl Monitor {
         suspicion(&self.services[id.vs], id.rs, &self.checks).map(|(reason, _)| reason)
     }
 
+    /// Returns true if a server is diverted for a failed fast probe. One that is merely overdue has not failed anything.
+    pub(crate) fn is_failing_suspect(&self, id: ServerId) -> bool {
+        self.server(id).health().suspected && has_failed_probe(self.server(id), &self.checks)
+    }
+
     /// Iterates over the checks of a virtual server whose fast probes have failed.
     pub(crate) fn suspected_checks(&self, vs: u32) -> impl Iterator<Item = &MonitoredCheck> {
         let checks = self.services[vs].servers().flat_map(|(id, ..)| self.checks_of(id));
