@@ -15,6 +15,7 @@ pub(crate) enum Scenario {
     PagesFail,
     PagesSlow,
     PageErratic,
+    AgentErratic,
     OneCrashes,
     ThreeCrash,
     ThreeFail,
@@ -45,7 +46,9 @@ impl Scenario {
             Self::PeakAddedServer => peak_with_added_server(&mut site),
             Self::PagesFail => fault(&mut site, 4, Condition::HealthPageFails, USUAL_LOAD, 30),
             Self::PagesSlow => fault(&mut site, 4, Condition::HealthPageSlow, USUAL_LOAD, 30),
-            Self::PageErratic => fault(&mut site, 1, Condition::HealthPageErratic(seed), 80, 40),
+            Self::PageErratic | Self::AgentErratic => {
+                fault(&mut site, 1, Condition::HealthPageErratic(seed), 80, 40)
+            }
             Self::OneCrashes => fault(&mut site, 1, Condition::Crashed, 75, 45),
             Self::ThreeCrash => fault(&mut site, 3, Condition::Crashed, 20, 30),
             Self::ThreeFail => fault(&mut site, 3, Condition::Unavailable, 20, 30),
@@ -66,6 +69,7 @@ impl Scenario {
         match self {
             // One server cannot carry the load alone.
             Self::PageErratic => settings.server_count = 2,
+            Self::AgentErratic => (settings.server_count, settings.has_health_agents) = (2, true),
             Self::PeakWlc => settings.scheduler = "wlc",
             Self::PeakPersistent => settings.variant = Variant::Persistent,
             Self::PeakPersistentTimeout => settings.variant = Variant::Sticky,
@@ -108,7 +112,7 @@ fn fault(site: &mut BusySite, count: usize, condition: Condition, load: u32, sec
     warm_up(site, load);
     for (condition, seconds) in [(condition, seconds), (Condition::Healthy, 15)] {
         for server in 0..count {
-            site.applications.set(server, condition);
+            site.set_condition(server, condition);
         }
         site.load(load, seconds * SECONDS);
     }
