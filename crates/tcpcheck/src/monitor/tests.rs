@@ -10,7 +10,6 @@ mod fail_open;
 mod last_server;
 mod marking;
 mod metrics;
-mod overdue_checks;
 pub(crate) mod random_steps;
 mod reload;
 mod restart;

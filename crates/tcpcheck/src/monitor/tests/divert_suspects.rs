@@ -1,10 +1,12 @@
 //! Tests of which suspects are diverted.
 
+mod overdue_checks;
+
 use super::*;
 
 impl Fixture {
     /// Sets the suspicion of a check and returns the servers of port 80.
-    pub(super) fn suspect(&mut self, check: u32, reason: Option<Reason>) -> String {
+    fn suspect(&mut self, check: u32, reason: Option<Reason>) -> String {
         self.monitor.set_suspicion(check, reason);
         self.monitor.set_has_witness(check, true);
         self.flush();
@@ -13,7 +15,7 @@ impl Fixture {
 }
 
 /// Returns a service on port 80 with these configuration lines and one server per weight.
-pub(super) fn weighted(scheduler: &str, lines: &str, weights: &[u32]) -> String {
+fn weighted(scheduler: &str, lines: &str, weights: &[u32]) -> String {
     let server =
         |(n, weight)| server(&format!("10.0.0.{n} 80"), "").replace("weight 1", &format!("weight {weight}"));
     let servers: Vec<_> = (1..).zip(weights).map(server).collect();

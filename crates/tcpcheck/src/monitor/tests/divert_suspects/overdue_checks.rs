@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use lvs_protocol::tcpcheck::DrainMode;
 
-use super::divert_suspects::weighted;
 use super::*;
 use crate::config::per_service::{self, PerService};
 
