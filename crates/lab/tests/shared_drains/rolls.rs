@@ -3,6 +3,7 @@
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 
+use lab::fixtures::readme_setup::RESET_OPTION;
 use lab::{SECONDS, pause, wait};
 
 use crate::cluster::{Director, Files, Network, TEMPLATE_SYSCTL, VIP};
@@ -12,7 +13,7 @@ const ROLL: &str = "tcpcheck roll --grace 1s --settle 1s 10.0.0.1 --";
 #[track_caller]
 fn expect_evacuated(pair: &[Director; 2]) {
     for director in pair {
-        wait(90 * SECONDS, "the end of the sysctl", || director.host.read(TEMPLATE_SYSCTL) == "0\n");
+        wait(240 * SECONDS, "the end of the sysctl", || director.host.read(TEMPLATE_SYSCTL) == "0\n");
         assert!(!director.lists_first_server());
     }
 }
@@ -33,10 +34,71 @@ fn plain_drain_just_after_a_failed_roll_moves_no_sticky_client() {
 }
 
 #[test]
+fn idle_clients_keep_a_stopped_rolls_server_until_another_has_weight_0() {
+    for update in ["exit 255", "kill -KILL $PPID"] {
+        let network = Network::new();
+        let pair = network.pair(&Files::sticky());
+        let (master, before) = (&pair[0], network.visit());
+        master.host.script("/etc/update", update);
+
+        master.host.run(&format!("{ROLL} /etc/update"));
+        master.expect_drains(&["r1"]);
+        pause(10 * SECONDS);
+        master.confirmed("tcpcheck resume 10.0.0.1 --wait 20s");
+        assert_eq!(network.visit(), before, "{update}");
+
+        master.host.run(&format!("{ROLL} /etc/update"));
+        master.host.ok("ipvsadm -e -t 10.0.0.100:80 -r 10.0.0.2 -g -w 0");
+        expect_evacuated(&pair);
+    }
+}
+
+#[test]
+fn failed_rolls_server_leaves_when_it_is_down_and_the_sysctl_must_end() {
+    let network = Network::new();
+    let listener = network.servers[0].0.on_net(|| TcpListener::bind("0.0.0.0:81").expect("a socket"));
+    let _other = network.servers[2].0.spawn("lab server r3 81");
+    let rules = "-A -t 10.0.0.100:81 -s rr\n-a -t 10.0.0.100:81 -r 10.0.0.1 -g\n";
+    let tcpcheck = Files::sticky().tcpcheck.replace(RESET_OPTION, "--reset-after 0");
+    let [master, _backup] =
+        network.pair(&Files { rules: Files::sticky().rules + rules, tcpcheck, ..Files::sticky() });
+    let _open = (network.client.on_net(|| TcpStream::connect((VIP, 81)).expect("a connection")), listener);
+    master.host.ok("ipvsctl -a -t 10.0.0.100:81 -r 10.0.0.3 -g");
+    master.host.ok("tcpcheck resume 10.0.0.3 --wait 20s");
+    network.expect_servers(&["r1", "r2", "r3"]);
+
+    assert_eq!(master.host.run(&format!("{ROLL} false")).status, 1);
+    network.servers[0].0.ok("ip address del 10.0.0.1/24 dev ens192");
+    wait(30 * SECONDS, "the failure", || master.count_down() == 1);
+    assert!(master.lists_first_server());
+    master.host.ok("tcpcheck drain 10.0.0.2");
+
+    wait(SECONDS, "the removal", || !master.lists_first_server());
+    network.expect_servers(&["r2", "r3"]);
+}
+
+#[test]
+fn director_without_vrrpd_does_not_evacuate_a_failed_rolls_server_of_a_mark() {
+    let network = Network::new();
+    let files = Files::new("-f 1", "-s rr -p 3600", "-g");
+    let tcpcheck = format!("{} --check fwmark:1=:80", files.tcpcheck);
+    let [master, backup] = network.pair(&Files { tcpcheck, ..files });
+    master.daemons[1].kill();
+    backup.daemons[1].kill();
+    pause(10 * SECONDS);
+
+    assert_eq!(master.host.run(&format!("{ROLL} false")).status, 1);
+    pause(10 * SECONDS);
+
+    master.expect_drains(&["r1"]);
+    assert!(!master.daemons[0].log().contains("evacuated"), "{}", master.daemons[0].log());
+}
+
+#[test]
 fn killed_roll_lets_an_open_connection_finish_and_then_leaves_no_sysctl() {
     let network = Network::new();
     let listener = network.servers[0].0.on_net(|| TcpListener::bind("0.0.0.0:81").expect("a socket"));
-    let rules = "-A -t 10.0.0.100:81 -s rr -p 3600\n-a -t 10.0.0.100:81 -r 10.0.0.1 -g\n";
+    let rules = "-A -t 10.0.0.100:81 -s rr -p 5\n-a -t 10.0.0.100:81 -r 10.0.0.1 -g\n";
     let _other = network.servers[1].0.spawn("lab server r2 81");
     let pair = network.pair(&Files { rules: Files::sticky().rules + rules, ..Files::sticky() });
     let mut client = network.client.on_net(|| TcpStream::connect((VIP, 81)).expect("a connection"));

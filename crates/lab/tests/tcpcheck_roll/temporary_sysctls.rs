@@ -131,7 +131,20 @@ fn resume_ends_the_sysctls_of_a_killed_roll() {
 
     site.director.ok("tcpcheck resume 10.0.0.1");
 
-    assert_eq!(sysctls(&site.director), "0\n0\n");
+    wait(SECONDS, "the previous values", || sysctls(&site.director) == "0\n0\n");
+}
+
+#[test]
+fn roll_that_is_killed_after_its_resume_leaves_no_sysctl() {
+    let site = Site::new(STICKY);
+    let roll = site.director.spawn("tcpcheck roll --grace 1s --settle 1m 10.0.0.1 -- true");
+    roll.wait_for_line("watching", 20 * SECONDS);
+    pause(3 * SECONDS);
+    assert_eq!(sysctls(&site.director), "2\n2\n");
+
+    roll.kill();
+
+    wait(5 * SECONDS, "the previous values", || sysctls(&site.director) == "0\n0\n");
 }
 
 #[test]

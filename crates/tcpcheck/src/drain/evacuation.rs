@@ -15,6 +15,11 @@ pub(crate) fn must_leave(key: &ServiceKey, scheduler: &str, is_persistent: bool)
     !ZeroWeight::of(key, scheduler, is_persistent).suffices_for(Cause::Evacuation)
 }
 
+/// Returns true if the service has only TCP connections, and therefore no flows.
+pub(crate) fn is_tcp(key: &ServiceKey) -> bool {
+    matches!(key, ServiceKey::Addr { protocol: Protocol::Tcp, .. })
+}
+
 /// Returns true if the service has only UDP flows, which the kernel counts as inactive connections.
 pub(crate) fn is_udp(key: &ServiceKey) -> bool {
     matches!(key, ServiceKey::Addr { protocol: Protocol::Udp, .. })

@@ -1,10 +1,11 @@
 //! Reads the kernel's counters of the servers that have weight 0.
 
-use lvs_core::ipvs::table::{Protocol, ServiceKey, Table};
+use lvs_core::ipvs::table::Table;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use super::demand::{Counters, IdleServer, UnhealthyServers};
+use crate::drain::evacuation::is_tcp;
 
 /// Reads the services in which the cached `table` has a weight of 0. Without any, it makes no system call.
 ///
@@ -19,7 +20,6 @@ pub(super) fn read(client: &mut Client, table: &Table, unhealthy: &UnhealthyServ
         }
 
         let is_foreign = is_at_risk && !unhealthy.own_services.contains(key);
-        let is_tcp = matches!(key, ServiceKey::Addr { protocol: Protocol::Tcp, .. });
         // A service that another program has just deleted has no servers. The next resync reports any other error.
         _ = client.servers(key, |found| {
             counters.has_foreign_templates |= is_foreign && found.persistent > 0;
@@ -28,7 +28,7 @@ pub(super) fn read(client: &mut Client, table: &Table, unhealthy: &UnhealthyServ
                     entry: (*key, found.endpoint),
                     has_connections: found.active > 0 || found.inactive > 0,
                     has_open_connections: found.active > 0,
-                    has_flows: !is_tcp && found.inactive > 0,
+                    has_flows: !is_tcp(key) && found.inactive > 0,
                     packets: counts_packets.then_some(found.stats.packets_in),
                     has_templates: found.persistent > 0,
                 });

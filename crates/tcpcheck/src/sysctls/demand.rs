@@ -87,6 +87,16 @@ pub(super) struct Demand {
     pub stranding: BTreeSet<Entry>,
 }
 
+/// Returns true if `expire_quiescent_template` would move sticky clients that must keep their server.
+pub(super) fn has_clients_that_must_stay(counters: &Counters, unhealthy: &UnhealthyServers) -> bool {
+    let may_move = [&unhealthy.parked, &unhealthy.failed, &unhealthy.suspected, &unhealthy.rolled];
+    let must_stay =
+        |server: &IdleServer| server.has_templates && !may_move.iter().any(|set| set.contains(&server.entry));
+
+    // A roll turns the sysctl on beside another program's service too.
+    (counters.has_foreign_templates && unhealthy.rolled.is_empty()) || counters.idle.iter().any(must_stay)
+}
+
 /// Decides the demand. `has_orphans` is true if the connections of a removed server must end.
 pub(super) fn decide(
     counters: &Counters,
@@ -99,8 +109,6 @@ pub(super) fn decide(
     let expire_nodest_conn = has_orphans || counters.idle.iter().any(|server| server.has_connections);
 
     let (mut must_move, mut stranding) = (BTreeSet::new(), BTreeSet::new());
-    // A roll turns the sysctl on beside such a service too.
-    let mut must_stay = counters.has_foreign_templates && unhealthy.rolled.is_empty();
     let mut has_diverted_suspect = false;
     for server in &counters.idle {
         let is_parked = unhealthy.parked.contains(&server.entry);
@@ -112,13 +120,11 @@ pub(super) fn decide(
             must_move.insert(server.entry);
         } else if unhealthy.suspected.contains(&server.entry) {
             has_diverted_suspect = true;
-        } else if !unhealthy.rolled.contains(&server.entry) {
-            must_stay = true;
         }
     }
 
     let may_be_on = match template {
-        TemplateSysctl::Switchable => !must_stay,
+        TemplateSysctl::Switchable => !has_clients_that_must_stay(counters, unhealthy),
         TemplateSysctl::KeptOn => true,
         TemplateSysctl::ReadOnly => false,
     };

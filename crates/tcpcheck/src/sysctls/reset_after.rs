@@ -64,6 +64,8 @@ pub(crate) struct ResetSysctls {
     due: Option<Time>,
     earliest_update: Time,
     has_checked_template: bool,
+    /// The result of [`Self::opposes_template`] at the last update.
+    opposes_template: bool,
 }
 
 impl ResetSysctls {
@@ -82,6 +84,7 @@ impl ResetSysctls {
             due: None,
             earliest_update: Time::ZERO,
             has_checked_template: false,
+            opposes_template: false,
         }
     }
 
@@ -131,6 +134,11 @@ impl ResetSysctls {
     /// Returns when [`Self::update`] should run next.
     pub(crate) fn deadline(&self) -> Option<Time> {
         Some(self.due?.max(self.earliest_update))
+    }
+
+    /// Returns true if the daemon cannot borrow `expire_quiescent_template`, or that would move a drained server's clients.
+    pub(crate) fn opposes_template(&self) -> bool {
+        self.opposes_template
     }
 
     /// Returns what the removal of a server would do to its clients now.
@@ -188,6 +196,8 @@ impl ResetSysctls {
         let Demand { mut stranding, spares_sticky_suspects, .. } =
             self.borrow(&counters, unhealthy, removal, now);
         let template = self.template_sysctl();
+        self.opposes_template =
+            template == TemplateSysctl::ReadOnly || demand::has_clients_that_must_stay(&counters, unhealthy);
         stranding.append(&mut self.restart_times.observe(&counters.idle, unhealthy, template, now));
 
         let ended = clock::now();

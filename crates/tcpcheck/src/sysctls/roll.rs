@@ -45,17 +45,14 @@ pub(crate) fn has_evacuation() -> bool {
     run_file(1, EVACUATION_FILE_ENDING).is_ok_and(|path| path.exists())
 }
 
-/// Restores the sysctls of a killed roll. The caller knows that none of its servers needs them.
-pub(crate) fn restore_killed_roll() -> Result<()> {
-    if roll_file()?.exists() && !may_be_running() {
-        Sysctls::lock()?.restore()?;
-    }
-    Ok(())
+/// Returns true if a roll or an evacuation, running or killed, has sysctls to restore.
+pub(crate) fn has_sysctls() -> bool {
+    has_evacuation() || roll_file().is_ok_and(|path| path.exists())
 }
 
-/// Restores the sysctls of a killed evacuation. Those of a killed roll stay, because its update may still run.
-pub(crate) fn restore_killed_evacuation() -> Result<()> {
-    if has_evacuation() && !is_running() {
+/// Restores [those sysctls](has_sysctls), unless their command is still running. The caller knows that no server needs them.
+pub(crate) fn restore_after_kill() -> Result<()> {
+    if !may_be_running() {
         Sysctls::lock()?.restore()?;
     }
     Ok(())

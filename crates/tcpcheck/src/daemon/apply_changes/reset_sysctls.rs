@@ -36,7 +36,16 @@ impl Daemon {
         }
 
         let unhealthy = self.monitor.unhealthy_servers(self.args.share_drains);
+        let protects_rolled = || !unhealthy.rolled.is_empty() && IpvsSysctl::ExpireQuiescentTemplate.is_on();
+        let protected_rolled = protects_rolled();
         let followup = table.update_sysctls(&unhealthy, now);
+
+        // Without the sysctl, sticky clients return to a rolled server for as long as it is listed.
+        if protected_rolled && !protects_rolled() {
+            self.monitor.review_rolling_servers();
+            self.evacuation_poll = Some(now);
+        }
+
         self.monitor.spare_sticky_suspects(followup.spares_sticky_suspects);
         if followup.has_raised_weight && self.rules.is_some() {
             table.next_resync = now;

@@ -5,7 +5,6 @@ use lvs_core::sys::clock;
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
-use super::stopped_rolls;
 use crate::control::drain_request::DrainRequest;
 use crate::daemon::Daemon;
 use crate::drain::drain_list::DrainList;
@@ -19,8 +18,6 @@ impl Daemon {
         mode: DrainMode,
         require_quorum: bool,
     ) -> anyhow::Result<String> {
-        // The sysctl of a roll that has just stopped would move this drain's sticky clients.
-        self.watch_rolls(clock::now());
         self.change_drains(line, &DrainRequest::new(&self.monitor, servers, Some(mode), require_quorum)?)
     }
 
@@ -45,12 +42,6 @@ impl Daemon {
     pub(super) fn apply_drains(&mut self, drains: DrainList, servers: &[Drained], now: Time) {
         for server in servers {
             self.monitor.replace_manual_edits(*server);
-        }
-
-        let resumes_last_rolled = drains.of_rolls().is_empty()
-            && self.monitor.drains().of_rolls().iter().any(|server| !drains.covers(*server));
-        if resumes_last_rolled {
-            stopped_rolls::restore_sysctls();
         }
 
         self.monitor.set_drains(drains, now);

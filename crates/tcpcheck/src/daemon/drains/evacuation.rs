@@ -10,7 +10,7 @@ use lvs_protocol::tcpcheck::{Drained, RequestError};
 use crate::control::drain_request::{DrainRequest, SharedEffect};
 use crate::daemon::Daemon;
 use crate::drain::drain_list::DrainList;
-use crate::sysctls::roll::{has_evacuation, restore_killed_evacuation};
+use crate::sysctls::roll;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -22,7 +22,7 @@ impl Daemon {
         servers: Vec<Drained>,
     ) -> Result<String> {
         ensure!(self.table.is_some(), RequestError::NoTable);
-        self.watch_evacuation(clock::now());
+        self.evacuation_poll = Some(clock::now());
         self.change_drains(line, &DrainRequest::begin_evacuation(&self.monitor, servers)?)
     }
 
@@ -46,15 +46,33 @@ impl Daemon {
             return;
         }
 
-        let has_roll = self.watch_rolls(now);
-        self.evacuation_poll = has_roll.then(|| now + POLL_INTERVAL);
+        self.evacuate_after_roll(now);
 
-        if let Err(e) = restore_killed_evacuation() {
-            log::warn!(
-                "cannot restore the sysctls of a killed evacuation: {e:#}; repeat it, or run 'tcpcheck resume'"
-            );
-        } else if has_evacuation() {
-            self.evacuation_poll = Some(now + POLL_INTERVAL);
+        // A killed roll's sysctls stay while its server is drained, because the update may still run.
+        let has_rolled_server = self.monitor.rolling_servers().next().is_some();
+        let must_wait = (!has_rolled_server || roll::has_evacuation()) && self.restore_after_kill(now);
+        self.evacuation_poll = (has_rolled_server || must_wait).then(|| now + POLL_INTERVAL);
+    }
+
+    /// Restores the sysctls of a killed roll or evacuation. Returns true if they belong to one that is still running.
+    fn restore_after_kill(&mut self, now: Time) -> bool {
+        if !roll::has_sysctls() {
+            return false;
         }
+
+        if let Err(e) = roll::restore_after_kill() {
+            log::warn!(
+                "cannot restore the sysctls of a killed roll or evacuation: {e:#}; repeat that command"
+            );
+            return false;
+        }
+        if roll::has_sysctls() {
+            return true;
+        }
+
+        if let Some(table) = &mut self.table {
+            table.writer().sysctls.request_update(now);
+        }
+        false
     }
 }

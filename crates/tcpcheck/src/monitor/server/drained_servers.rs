@@ -26,16 +26,24 @@ impl Monitor {
         self.drains.evacuated().iter().filter(|server| self.services_with(**server).next().is_some())
     }
 
-    /// Iterates over the servers that a roll has drained, and that still have weight 0 in a persistent service.
-    pub(crate) fn rolling_sticky_servers(&self) -> impl Iterator<Item = Drained> {
-        let is_sticky = |index: usize| self.config.virtual_servers[index].persistence.is_some();
+    /// Iterates over the configured servers that a roll has drained, and that are not evacuated.
+    pub(crate) fn rolling_servers(&self) -> impl Iterator<Item = Drained> {
         let rolling = self.drains.of_rolls().difference(self.drains.evacuated()).copied();
-        rolling.filter(move |server| self.services_with(*server).any(is_sticky))
+        rolling.filter(|server| self.services_with(*server).next().is_some())
     }
 
-    /// Returns true if there are [such servers](Self::rolling_sticky_servers).
-    pub(crate) fn is_rolling_sticky_server(&self) -> bool {
-        self.rolling_sticky_servers().next().is_some()
+    /// Iterates over the [rolling servers](Self::rolling_servers) of persistent services.
+    pub(crate) fn rolling_sticky_servers(&self) -> impl Iterator<Item = Drained> {
+        let is_sticky = |index: usize| self.config.virtual_servers[index].persistence.is_some();
+        self.rolling_servers().filter(move |server| self.services_with(*server).any(is_sticky))
+    }
+
+    /// Makes the next write of the table decide again whether the rolling servers that are down stay listed.
+    pub(crate) fn review_rolling_servers(&mut self) {
+        let affected: Vec<_> = self.rolling_servers().flat_map(|server| self.services_with(server)).collect();
+        for vs in affected {
+            self.services.edit(vs as u32);
+        }
     }
 
     /// Returns the indexes of the virtual servers that contain this real server.
