@@ -29,6 +29,22 @@ fn evacuation_outlasts_the_loss_of_each_director_in_turn() {
 }
 
 #[test]
+fn backup_checks_a_server_that_is_down_as_soon_as_it_is_resumed() {
+    let network = Network::new();
+    let tcpcheck = Files::plain().tcpcheck.replace("--interval 1s", "--interval 60s");
+    let [master, backup] = network.pair_of([&Files::plain(), &Files { tcpcheck, ..Files::plain() }]);
+    master.wait_for_status("shared drains: with");
+    master.confirmed("tcpcheck drain 10.0.0.1");
+    network.servers[0].0.ok("ip address del 10.0.0.1/24 dev ens192");
+    wait(200 * SECONDS, "the failure", || backup.count_down() == 1);
+    network.servers[0].0.ok("ip address add 10.0.0.1/24 dev ens192");
+
+    master.confirmed("tcpcheck resume 10.0.0.1 --wait 20s");
+
+    wait(2 * SECONDS, "the recovery", || backup.count_down() == 0);
+}
+
+#[test]
 fn rebooted_director_knows_the_drain_before_it_preempts() {
     let network = Network::new();
     let with_priority =

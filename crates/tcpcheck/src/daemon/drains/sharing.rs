@@ -197,6 +197,13 @@ impl Daemon {
         // Unlike a command, this must take effect even if the state file cannot be written.
         self.apply_drains(merged, &changed, now);
         self.save_state(now);
+
+        // The other director may have seen a resumed server pass, and drain the next one long before the next check here.
+        for server in changed {
+            for check in self.monitor.checks_that_keep_out(server) {
+                self.engine.schedule(check, now);
+            }
+        }
         true
     }
 

@@ -46,6 +46,20 @@ impl Monitor {
         }
     }
 
+    /// Returns the numbers of the running checks that keep a server down where it is not drained.
+    pub(crate) fn checks_that_keep_out(&self, server: Drained) -> Vec<u32> {
+        let mut checks = Vec::new();
+        for (id, _, config) in servers(&self.config) {
+            let endpoint = *config.endpoint;
+            if server.selects(endpoint) && !self.drains.contains(endpoint) && !self.is_suspended(id.vs) {
+                checks.extend(self.server(id).checks());
+            }
+        }
+
+        checks.retain(|number| self.check(*number).is_some_and(|check| !check.state.is_up()));
+        checks
+    }
+
     /// Returns the indexes of the virtual servers that contain this real server.
     pub(crate) fn services_with(&self, server: Drained) -> impl Iterator<Item = usize> {
         let list = DrainList::default().with(server, DrainMode::Graceful);
