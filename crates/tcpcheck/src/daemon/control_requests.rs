@@ -47,14 +47,11 @@ impl Daemon {
         }
 
         let monitor = &self.monitor;
+        let (finish, leave) = (DrainList::finish_evacuation, DrainList::leave_marks);
         Ok(Some(match request {
             Request::Status | Request::StatusWithConnections => {
                 let has_connections = request == Request::StatusWithConnections;
-                let request = StatusRequest { client, is_trusted: trusted, has_connections };
-                match self.rules {
-                    Some(_) => self.respond_after_file_comparison(request, clock::now()),
-                    None => self.respond_with_status(request, None),
-                }
+                self.request_status(StatusRequest { client, is_trusted: trusted, has_connections });
                 return Ok(None);
             }
             Request::Metrics => self.metrics(),
@@ -75,18 +72,10 @@ impl Daemon {
                 self.drain(line, servers, mode, require_quorum)?
             }
             Request::BeginEvacuation(servers) => self.begin_evacuation(line, servers)?,
-            Request::FinishEvacuation(servers) => {
-                self.advance_evacuation(line, servers, DrainList::finish_evacuation, Replace)?
-            }
-            Request::FinishOwnEvacuation(servers) => {
-                self.advance_evacuation(line, servers, DrainList::finish_evacuation, Keep)?
-            }
-            Request::LeaveMarks(servers) => {
-                self.advance_evacuation(line, servers, DrainList::leave_marks, Replace)?
-            }
-            Request::LeaveOwnMarks(servers) => {
-                self.advance_evacuation(line, servers, DrainList::leave_marks, Keep)?
-            }
+            Request::FinishEvacuation(servers) => self.advance_evacuation(line, servers, finish, Replace)?,
+            Request::FinishOwnEvacuation(servers) => self.advance_evacuation(line, servers, finish, Keep)?,
+            Request::LeaveMarks(servers) => self.advance_evacuation(line, servers, leave, Replace)?,
+            Request::LeaveOwnMarks(servers) => self.advance_evacuation(line, servers, leave, Keep)?,
             Request::Resume(servers) => {
                 self.change_drains(line, &DrainRequest::new(monitor, servers, None, false)?)?
             }
@@ -109,6 +98,13 @@ impl Daemon {
             }
             Request::Typed(op) => self.handle_reported_edit(&op) + "\n",
         }))
+    }
+
+    fn request_status(&mut self, request: StatusRequest) {
+        match self.rules {
+            Some(_) => self.respond_after_file_comparison(request, clock::now()),
+            None => self.respond_with_status(request, None),
+        }
     }
 
     fn request_reload(&mut self, client: u64, includes_options: bool) {
