@@ -312,6 +312,9 @@ impl WatchArgs {
 }
 
 #[cfg(test)]
+mod fuzzing;
+
+#[cfg(test)]
 mod tests {
     use clap::Parser;
 

@@ -6,8 +6,6 @@
 pub(crate) mod adopt_manual_edits;
 pub(crate) mod apply_changes;
 pub(crate) mod args;
-#[cfg(test)]
-mod args_fuzzing;
 mod check_outcomes;
 mod control_requests;
 mod drains;

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 
-use super::args::WatchArgs;
+use super::WatchArgs;
 use crate::config::check_options::CheckOptions;
 
 const RULES: &str =
