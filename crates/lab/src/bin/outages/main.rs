@@ -55,6 +55,7 @@ fn main() -> Result<()> {
     writeln!(stdout(), "{}\n| {columns} |\n|---|---|---|---|---|---|", options.setup)?;
     for &fault in options.faults.as_deref().unwrap_or(Fault::value_variants()) {
         for &program in options.programs.as_deref().unwrap_or(setup.default_programs()) {
+            anyhow::ensure!(setup.supports(program), "{program:?} needs a named setup, such as readme");
             for &kind in options.clients.as_deref().unwrap_or(ClientKind::value_variants()) {
                 if !kind.is_measured(&setup, program, fault) {
                     continue;

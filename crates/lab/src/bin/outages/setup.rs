@@ -81,6 +81,11 @@ impl Setup {
         }
     }
 
+    /// Returns false if the program needs the options file, which a keepalived.conf lacks.
+    pub(crate) fn supports(&self, program: Program) -> bool {
+        program != Program::SuspectAfter || self.variant.is_some()
+    }
+
     pub(crate) fn start_director(&self, host: Host, program: Program, role: Role) -> Director {
         if !self.sysctls.is_empty() {
             host.ok(&[&["sysctl", "-w"], self.sysctls].concat());
@@ -105,8 +110,7 @@ impl Setup {
         host.write(FILE, &text);
 
         let mut director = match program {
-            Program::Daemons => Director::on(host, Side::Ours),
-            Program::SuspectAfter => panic!("suspect-after needs a named setup, such as readme"),
+            Program::Daemons | Program::SuspectAfter => Director::on(host, Side::Ours),
             Program::Keepalived | Program::TunedKeepalived => Director::on(host, Side::Peer),
             Program::DropIn => {
                 host.ok(&format!("ln -s {} {DROP_IN}", bin("vrrpd").display()));
