@@ -117,13 +117,14 @@ fn divert(service: &ServiceFacts, limit: usize) -> Vec<u32> {
 /// Returns true if at least half of the weight answers within `--suspect-after`. Otherwise, an overdue server is more likely
 /// busy than hung, and the others cannot take its clients.
 ///
-/// Failed servers count as slow, because a peak takes servers out.
+/// Failed servers count as slow, because a peak takes servers out. So does the weight that a slow start still withholds.
 fn is_mostly_quick(service: &ServiceFacts) -> bool {
     let (mut total, mut quick) = (0, 0);
     for server in &service.servers {
-        total += server.full_weight;
+        // A share is in thousandths.
+        total += server.full_weight * 1000;
         if server.pace == Some(Pace::Quick) && !server.has_failed_probe {
-            quick += server.live_weight;
+            quick += server.live_weight * u64::from(server.health.share);
         }
     }
     2 * quick >= total

@@ -63,6 +63,21 @@ fn overdue_server_gets_no_new_clients_until_an_attempt_passes() {
     );
 }
 
+#[test]
+fn server_in_a_slow_start_does_not_take_all_clients() {
+    let options = Options { slow_start: Some(Duration::from_secs(10)), ..Options::default() };
+    let mut b = Fixture::suspecting_after(LIMIT, &weighted("wrr", "", &[100, 100]), options);
+    b.fail_server("10.0.0.2");
+    b.pass_server("10.0.0.2");
+    assert!(b.wait_for(0, 500).starts_with("1=100 "));
+
+    while let Some(when) = b.monitor.deadline() {
+        b.monitor.tick(when);
+        b.flush();
+    }
+    assert_eq!(b.servers(80), "1=0 2=100");
+}
+
 /// The first server is overdue. Each of the others is quick (`q`), has passed slowly (`s`), is overdue too (`o`), is
 /// retrying (`r`), is down (`x`) or is drained (`d`).
 #[test]
