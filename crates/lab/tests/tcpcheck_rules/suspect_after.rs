@@ -127,6 +127,17 @@ fn overdue_server_has_not_failed_for_scripts_drains_and_the_doctor() {
 }
 
 #[test]
+fn overdue_server_with_sticky_clients_prevents_no_evacuation() {
+    let site = site_with_vip(true);
+    let _daemon = watch(&site, CHECKS);
+    drop(connect_to_both(&site));
+    hang(&site);
+
+    expect(&site.director, "tcpcheck drain 10.0.0.2 --evacuate --wait 5m", 0, "is evacuated");
+    site.expect(&[(1, 1)]);
+}
+
+#[test]
 fn pause_of_the_daemon_makes_no_server_overdue() {
     let site = WebSite::new();
     let daemon = site.start(&format!("tcpcheck watch {CHECKS} --suspect-after 4s"));

@@ -216,7 +216,11 @@ impl<'a> Evacuation<'a> {
     /// Fails if the evacuation would harm a service, or the clients of another server.
     fn check(&self) -> Result<()> {
         if self.has_sticky_clients() && IpvsSysctl::ExpireQuiescentTemplate.is_off() {
-            check_other_servers(&read_entries(&(&persistent_entries(&self.table) - &self.entries))?)?;
+            let mut others = read_entries(&(&persistent_entries(&self.table) - &self.entries))?;
+            others.retain(|(_, other)| {
+                other.server.weight == 0 && !self.status.is_only_overdue(other.endpoint)
+            });
+            check_other_servers(&others)?;
         }
         if self.may_loop {
             check_no_flows(&self.entries)?;

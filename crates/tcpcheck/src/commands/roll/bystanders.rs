@@ -39,15 +39,15 @@ fn idle_sticky_servers(daemon: &Client) -> Result<BTreeSet<Endpoint>> {
         }
     }
 
-    let mut servers = BTreeSet::new();
+    let (status, mut servers) = (daemon.status()?, BTreeSet::new());
     for (_, server) in read_entries(&idle)? {
-        if server.persistent > 0 {
+        if server.persistent > 0 && !status.is_only_overdue(server.endpoint) {
             servers.insert(server.endpoint);
         }
     }
 
     // A server that is down loses its clients anyway.
-    for server in daemon.status()?.services.iter().flat_map(|service| &service.servers) {
+    for server in status.services.iter().flat_map(|service| &service.servers) {
         if let (false, Ok(endpoint)) = (server.up, server.address.parse()) {
             servers.remove(&endpoint);
         }
