@@ -7,6 +7,9 @@ use crate::addr::Family;
 use crate::sys::file;
 use crate::sys::nft;
 
+/// The comment that precedes the output of `iptables-legacy-save`. The output's own header does not tell the backends apart.
+pub(super) const LEGACY_MARKER: &str = "# legacy backend\n";
+
 /// The firewall rules as the system's tools print them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rulesets {
@@ -32,7 +35,7 @@ pub fn rulesets() -> Option<Rulesets> {
             }
         }
     }
-    for (family, names, tools) in [
+    for (family, names, [legacy_tool, only_tool]) in [
         (Family::Inet, "/proc/net/ip_tables_names", ["iptables-legacy-save", "iptables-save"]),
         (Family::Inet6, "/proc/net/ip6_tables_names", ["ip6tables-legacy-save", "ip6tables-save"]),
     ] {
@@ -43,7 +46,11 @@ pub fn rulesets() -> Option<Rulesets> {
         };
         for table in names.lines() {
             let saved = |tool: &str| output(tool, &["-t", table]);
-            rules.saved.push((family, saved(tools[0]).or_else(|| saved(tools[1]))?));
+            let text = match saved(legacy_tool) {
+                Some(text) => format!("{LEGACY_MARKER}{text}"),
+                None => saved(only_tool)?,
+            };
+            rules.saved.push((family, text));
         }
     }
     if file::read_to_string("/proc/net/arp_tables_names").is_ok_and(|names| !names.is_empty()) {
