@@ -17,6 +17,7 @@ use crate::observe::network::Network;
 pub(super) const RELOAD_ALL: &str = "vrrpd reload --all";
 const EDIT_RULES: &str = "lvs-apply --edit";
 const EDIT_OPTIONS: &str = "lvs-apply --edit options";
+const EDIT_BOTH: &str = "lvs-apply --edit both";
 
 /// Returns the command that applies a changed file. That is the untested `reload` only if lvs-apply cannot handle this host.
 pub(super) fn apply_or<'a>(evidence: &Evidence, reload: &'a str) -> &'a str {
@@ -113,6 +114,15 @@ pub(super) fn edit_vrrp(evidence: &Evidence, change: &str) -> String {
         edit_options(evidence, Daemon::Vrrpd, change)
     } else {
         edit_vrrp_keyword(evidence, change)
+    }
+}
+
+/// Like [`edit_vrrp`], for adding or removing a VIP. Its services must change in the same run.
+pub(super) fn edit_vips(evidence: &Evidence, change: &str) -> String {
+    let fix = edit_vrrp(evidence, change);
+    match fix.strip_prefix(EDIT_OPTIONS) {
+        Some(comment) if evidence.config.has_rules => format!("{EDIT_BOTH}{comment}"),
+        _ => fix,
     }
 }
 

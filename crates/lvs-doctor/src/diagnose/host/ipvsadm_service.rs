@@ -34,6 +34,11 @@ fn fix(evidence: &Evidence, service: &IpvsadmService) -> String {
         }
     }
 
+    // The unsaved changes may be services that only ipvsadm.service would load again.
+    if evidence.config.has_unsaved_changes {
+        return fixes::reconcile_rules(evidence);
+    }
+
     if service.starts_sync_daemon && summary.sync.is_none() {
         return format!("sed -i '/AUTO=/s/true/false/' {DEFAULTS_FILE}  # it still starts its sync daemon");
     }

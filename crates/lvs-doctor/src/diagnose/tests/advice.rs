@@ -203,7 +203,20 @@ fn different_vips_are_repaired_by_a_reload_instead_of_a_copy() {
     status.directors = from_value(json!([other])).unwrap();
     status.options_checksum = Some(String::new());
     let fix = finding(&evidence, &Code::DirectorsDiffer).fix;
-    assert!(fix.starts_with("lvs-apply --edit options  #"), "{fix}");
+    assert!(fix.starts_with("lvs-apply --edit both  #"), "{fix}");
+}
+
+#[test]
+fn ipvsadm_service_is_masked_only_once_the_table_is_saved() {
+    for (has_unsaved_changes, command) in [(true, "lvs-apply --edit  #"), (false, "systemctl mask ipvsadm")] {
+        let mut evidence = with_rules(balancer("tcp", &[]));
+        evidence.config.has_unsaved_changes = has_unsaved_changes;
+        evidence.config.saved_table = Some(lvs_protocol::checksums::Checksum::of("saved"));
+        evidence.ipvsadm_service = Some(IpvsadmService::default());
+
+        let fix = finding(&evidence, &Code::IpvsadmService).fix;
+        assert!(fix.starts_with(command), "{fix}");
+    }
 }
 
 #[test]

@@ -134,7 +134,7 @@ fn rejected(evidence: &Evidence, name: &str, counter: &str, found: &mut Problems
     };
     if let Some((other, vip)) = missing_vip(evidence, name).filter(|_| code == Code::VridConflict) {
         let cause = format!("{name}: {other} lacks the VIP {vip} so far");
-        let fix = fixes::edit_vrrp(evidence, &format!("add {vip} there, or remove it here"));
+        let fix = fixes::edit_vips(evidence, &format!("add {vip} there, or remove it here"));
         return found.add(Warning, code, name, &cause, &format!("on {other}: {fix}"));
     }
 

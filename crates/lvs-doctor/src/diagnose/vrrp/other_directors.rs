@@ -19,7 +19,7 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
             status.describe_differences(other)
         );
         let fix = if other.differences.contains(&Part::Vips) {
-            fixes::edit_vrrp(evidence, "give each director the same VIPs; 'vrrpd status' lists them")
+            fixes::edit_vips(evidence, "give each director the same VIPs; 'vrrpd status' lists them")
         } else if other.differences == [Part::CheckOptions] {
             align_options(evidence)
         } else {
