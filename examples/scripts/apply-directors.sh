@@ -76,13 +76,32 @@ apply() { # INDEX FLAGS
       s/use lvs-apply --edit both/use apply-directors.sh --options/'
 }
 
-# Prints the installed options whose values can be right for only one director.
-own_options() { # DIRECTOR
+# Prints the installed options, one word on each line.
+option_words() { # DIRECTOR
   local file=/etc/default/lvs-tools
   on "$1" "[ ! -e $file ] || cat $file 2>/dev/null || sudo -n cat $file" </dev/null |
-    sed '/^[[:blank:]]*[#;]/d' | tr -s "[:space:]=\"'\\\\" '\n' |
+    sed '/^[[:blank:]]*[#;]/d' | tr -s "[:space:]=\"'\\\\" '\n'
+}
+
+# Prints the installed options whose values can be right for only one director.
+own_options() { # DIRECTOR
+  option_words "$1" |
     awk 'name ~ /^(--interface|--priority|--announce|--metrics-listen|--config-id|-i)$/ { print name, $0 } { name = $0 }' |
     sort | paste -sd ' ' -
+}
+
+# Prints vrrpd's status. That command also fails for an instance in FAULT, so only its output counts.
+vrrp_status() { # DIRECTOR
+  local status socket
+  status=$(on "$1" 'vrrpd status --json' </dev/null) || true
+
+  # Any user may read the status, but perhaps not the options, so those are read only if necessary.
+  if [[ $status != *'"instances"'* ]]; then
+    socket=$(option_words "$1" |
+      awk '/^[A-Z]+_OPTIONS$/ { list = $0 } list == "VRRPD_OPTIONS" && name == "--socket" { print } { name = $0 }') || true
+    [ -z "$socket" ] || status=$(on "$1" "vrrpd status --json --socket $(printf %q "$socket")" </dev/null) || true
+  fi
+  echo "$status"
 }
 
 # Active-active directors have none, and so no master.
@@ -117,8 +136,7 @@ for index in "${!directors[@]}"; do
   fi
   echo "$result"
 
-  # Any user may read the status. It also fails for an instance in FAULT, so its output decides.
-  status=$(on "$director" 'vrrpd status --json' </dev/null) || true
+  status=$(vrrp_status "$director")
   if [[ $status =~ \"state\":\ *\"MASTER\" ]]; then
     # A director that is master of only some instances also serves clients.
     masters+=("$index")
