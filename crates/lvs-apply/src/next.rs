@@ -73,6 +73,9 @@ impl Next {
         Some(match (self, apply_copies) {
             (Self::StartOver, _) => format!("repeat your change on the new file: {edit}"),
             (Self::Confirm, Some(apply)) => format!("if this is what you meant: {apply} --yes"),
+            (Self::Confirm, None) if mode.has_editor => {
+                "to apply the installed files: lvs-apply --strict --yes".to_owned()
+            }
             (Self::Confirm, None) => "if this is what you meant, add --yes".to_owned(),
             (Self::Correct, Some(apply)) => format!("once that is corrected: {apply}{yes}"),
             (Self::Proceed, Some(apply)) => format!("to go on: {apply}{yes}"),

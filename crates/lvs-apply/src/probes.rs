@@ -25,13 +25,13 @@ pub(crate) fn test_new_vips(director: &Director, coverage: &Coverage) -> Vec<Ver
     vip_unused::evaluate(director, &Vec::from_iter(vips.into_iter().zip(answers)))
 }
 
-pub(crate) fn test_firewall(director: &Director) -> Vec<Verdict> {
+pub(crate) fn test_firewall(director: &Director, new_rules: Option<&std::path::Path>) -> Vec<Verdict> {
     let ports = firewall::new_ports(director);
     if ports.is_empty() {
         return Vec::new();
     }
 
-    firewall::evaluate(&ports, rulesets().map(|listed| Ruleset::parse(&listed)).as_ref())
+    firewall::evaluate(&ports, rulesets().map(|listed| Ruleset::parse(&listed)).as_ref(), new_rules)
 }
 
 /// Probes the new paths, and then the controls of those that have failed. Each round takes up to 4 s.

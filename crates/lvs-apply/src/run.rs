@@ -81,6 +81,11 @@ pub(crate) fn on_candidates(sources: &Sources, mode: Mode, format: Format) -> Re
 
     loop {
         let edited = candidates.edit().map_err(CommandError::from);
+
+        // Leaving the editor without a change is how an admin cancels, so the command line then confirms nothing.
+        let is_cancelled = mode.has_editor && !candidates.differ();
+        let mode = if is_cancelled { Mode { yes: false, force: false, ..mode } } else { mode };
+
         if let Some(report) = (Round { candidates: &candidates, mode, format }).run(edited) {
             return report;
         }

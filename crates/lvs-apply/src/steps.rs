@@ -48,7 +48,8 @@ pub(crate) struct Tested<'a> {
 impl Tested<'_> {
     /// Returns true if the plan drops unsaved edits that a reload alone would keep.
     fn restores_table(&self) -> bool {
-        self.candidates.is_some_and(Candidates::has_rules) && self.director.services.unsaved_edits.is_some()
+        self.candidates.is_some_and(Candidates::have_given_rules)
+            && self.director.services.unsaved_edits.is_some()
     }
 
     /// Returns true if unsaved edits are dropped only with a confirmation. A changed file of `--rules` replaces them.
@@ -131,7 +132,8 @@ pub(crate) fn test<'a>(
 /// Runs the tests that only candidates get. For files that were edited in place, the diagnosis finds these problems.
 fn test_before_installation(tested: &Tested<'_>, mode: Mode, report: &Report) -> Vec<Verdict> {
     let services = &tested.director.services;
-    let mut verdicts = probes::test_firewall(&tested.director);
+    let mut verdicts =
+        probes::test_firewall(&tested.director, tested.candidates.and_then(Candidates::changed_rules));
     verdicts.extend(services.new_unused_checks.iter().map(unused_checks::verdict));
 
     if tested.protects_edits() && !services.dropped_edits.is_empty() {

@@ -10,6 +10,9 @@ use lvs_core::conf;
 /// The size limit of an options file.
 pub(crate) const MAX_OPTIONS_BYTES: usize = 1 << 20;
 
+/// The name of an empty file beside rules that come from the editor. See [`restores_table`].
+pub const EDIT_MARKER: &str = ".edited";
+
 static DIRECTORY: OnceLock<PathBuf> = OnceLock::new();
 
 /// A file that lvs-apply can install.
@@ -43,6 +46,13 @@ impl Kind {
         let path = DIRECTORY.get()?.join(self.name());
         path.exists().then(|| path.display().to_string())
     }
+}
+
+/// Returns true if the copy of the rules replaces the running table even if it has the loaded rules.
+///
+/// An editor's copy does not, because it stands for no more than what the admin has changed in it.
+pub fn restores_table() -> bool {
+    Kind::Rules.substitute().is_some() && DIRECTORY.get().is_some_and(|path| !path.join(EDIT_MARKER).exists())
 }
 
 /// Makes this process read the copies in a directory, whose path must be absolute. Only the first call has an effect.

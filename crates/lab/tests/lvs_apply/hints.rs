@@ -90,6 +90,7 @@ fn new_vip_is_prepared_applied_and_retired_with_the_printed_commands() {
     assert!(applied.stdout.ends_with("Applied here. Now change 10.0.0.100.\n"), "{applied}");
     let halfway = backup.run("lvs-doctor");
     assert!(halfway.stdout.contains("10.0.0.100 lacks the VIP 10.0.0.112 so far"), "{halfway}");
+    assert!(halfway.stdout.contains("on 10.0.0.100: lvs-apply --edit both"), "{halfway}");
 
     assert!(paste(master, &apply).stdout.ends_with("\nApplied.\n"));
     cluster.wait_for_service(NEW_VIP);
@@ -125,12 +126,19 @@ fn firewall_is_opened_for_all_new_ports_before_the_installation() {
     cluster.prepare_servers(113);
     let vips = [VIP, NEW_VIP, 113];
     cluster.files.with_vips(&vips).with_services(&vips).write_to(host, CANDIDATES);
-    host.ok("iptables -A INPUT -d 10.0.0.112/31 -p tcp -j DROP");
+    for rule in ["-s 203.0.113.9 -j DROP", "! -d 10.0.0.112/31 -j ACCEPT", "-j DROP"] {
+        host.ok(&format!("iptables -A INPUT {rule}"));
+    }
 
     let run = leaves_etc_alone(host, || lvs_apply(host, BOTH_CANDIDATES, "refused"));
     run.has_test("failed", "firewall", "10.0.0.112:80").has_test("failed", "firewall", "10.0.0.113:80");
 
-    paste(host, run.advised_command());
+    let command =
+        run.advised_command().replace("TOOL", "iptables").replace("DIRECTOR...", "10.0.0.100 10.0.0.101");
+    paste(host, &paste(host, &command).stdout);
+    let rules = host.ok("iptables -S INPUT");
+    assert!(rules.find("203.0.113.9") < rules.find("--dport 80 -j ACCEPT"), "{rules}");
+
     lvs_apply(host, BOTH_CANDIDATES, "applied");
     cluster.wait_for_service(NEW_VIP);
 }

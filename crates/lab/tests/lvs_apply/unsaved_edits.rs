@@ -26,7 +26,7 @@ fn edit_shows_a_weight_of_0_and_keeps_it_on_request() {
         let run = edit_with(host, &format!(r#"cp "$1" /run/shown; {NEW_SCHEDULER}"#), "", "refused");
         run.has_test("failed", "removal", MAINTENANCE);
         lvs_apply(host, &format!("--rules {}", run.kept_copy()), "refused");
-        edit_with(host, "true", "", "refused");
+        edit_with(host, "true", "", "unchanged");
     });
     assert!(host.read("/run/shown").ends_with(&format!("#unsaved: {MAINTENANCE}\n")));
 
@@ -118,7 +118,29 @@ fn editor_without_a_change_applies_an_edit_in_place_only_once_confirmed() {
     let run = edit_with(host, r#"sed -i s/healthz/ready/ "$1""#, "options", "refused");
     run.has_test("failed", "removal", MAINTENANCE);
 
-    edit_with(host, "true", "--yes", "applied");
+    for flags in ["both --yes", "--force"] {
+        edit_with(host, "true", flags, "refused");
+    }
+    assert!(kernel_table(host).contains("10.0.0.1:80 -g -w 0"));
+
+    let output = answer(host, "a");
+    assert!(output.status == 0 && kernel_table(host).contains("-s wrr"), "{output}");
+}
+
+#[test]
+fn editor_keeps_the_unsaved_edits_unless_it_changes_a_rule() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    host.ok(&format!("ipvsctl {MAINTENANCE}"));
+
+    for (editor, status) in [
+        ("true", "unchanged"),
+        (r#"echo '# web' >>"$1""#, "unchanged"),
+        (r#"sed -i s/healthz/ready/ "$2""#, "applied"),
+    ] {
+        edit_with(host, editor, "both --yes", status);
+        assert!(kernel_table(host).contains("10.0.0.1:80 -g -w 0"), "{editor}");
+    }
 }
 
 #[test]

@@ -2,9 +2,10 @@
 
 /// Begins each added line. Without it, the line of an edit is a valid rule.
 const PREFIX: &str = "#unsaved: ";
-const HEADING: [&str; 2] = [
-    "# Commands have made these edits in the running table, and applying this file drops them.",
-    "# To keep one for good, delete the first word of its line.",
+const HEADING: [&str; 3] = [
+    "# Commands have made these edits in the running table, and any change of these rules drops them.",
+    "# To keep one for good, make the same change in the line of its server or service above.",
+    "# Deleting the first word of its line keeps it too, but it then overrides the lines above.",
 ];
 
 /// Appends the edits to `rules`. Returns `None` if there is nothing to add, or the file is JSON.

@@ -6,7 +6,7 @@ use std::{env, iter};
 
 use lvs_core::shell;
 use lvs_core::sys::file;
-use lvs_protocol::candidates::Kind;
+use lvs_protocol::candidates::{EDIT_MARKER, Kind};
 use lvs_protocol::checksums::Checksum;
 use lvs_protocol::config_source::DEFAULT_RULES_FILE;
 use lvs_protocol::options_file;
@@ -154,6 +154,10 @@ impl Candidates {
         let copy = self.directory.join(kind.name());
         file::replace_file(&copy, &new, PRIVATE_MODE).map_err(CandidateError::io("write", &copy))?;
         Provenance::new(old.as_deref(), is_edit).write(&copy).map_err(CandidateError::io("write", &copy))?;
+        if kind == Kind::Rules && is_edit {
+            let marker = self.directory.join(EDIT_MARKER);
+            file::replace_file(&marker, b"", PRIVATE_MODE).map_err(CandidateError::io("write", &marker))?;
+        }
 
         self.files.push(Candidate { kind, target, old, new, copy, is_streamed, is_edit, kept_source });
         Ok(())
@@ -226,8 +230,20 @@ impl Candidates {
         self.files.iter().any(|file| file.differs() && !file.is_unedited_template())
     }
 
+    /// Returns true if there are rules to apply. Those that the editor has left unchanged do not count.
     pub(crate) fn has_rules(&self) -> bool {
-        self.files.iter().any(|file| file.kind == Kind::Rules)
+        self.have_given_rules() || self.changed_rules().is_some()
+    }
+
+    /// Returns true if the rules come from a file or a pipe, and so replace the running table even if they are the loaded ones.
+    pub(crate) fn have_given_rules(&self) -> bool {
+        self.files.iter().any(|file| file.kind == Kind::Rules && !file.is_edit)
+    }
+
+    /// Returns the copy of the rules, if it differs from the installed file.
+    pub(crate) fn changed_rules(&self) -> Option<&Path> {
+        let rules = self.files.iter().find(|file| file.kind == Kind::Rules && file.differs())?;
+        Some(&rules.copy)
     }
 
     /// Returns true if the copies were written by editing the installed files.

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::path::Path;
 
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::table::Protocol;
 use lvs_core::runtime::firewall::{Inbound, Ruleset};
+use lvs_core::shell;
 use lvs_protocol::paths::Transport;
 use lvs_protocol::plan::Service;
 
@@ -36,7 +38,13 @@ fn ports(services: &[Service]) -> BTreeSet<Port> {
 }
 
 /// Fails for each port whose first packet is certain to be dropped. `rules` is `None` if they cannot be listed.
-pub(crate) fn evaluate(ports: &BTreeSet<Port>, rules: Option<&Ruleset>) -> Vec<Verdict> {
+///
+/// `new_rules` is the copy of the rules file, unless it equals the installed one.
+pub(crate) fn evaluate(
+    ports: &BTreeSet<Port>,
+    rules: Option<&Ruleset>,
+    new_rules: Option<&Path>,
+) -> Vec<Verdict> {
     let is_small =
         |rules: &&Ruleset| ports.len().saturating_mul(rules.rules().count()) <= MAX_RULE_EVALUATIONS;
     let Some(rules) = rules.filter(is_small) else {
@@ -54,9 +62,17 @@ pub(crate) fn evaluate(ports: &BTreeSet<Port>, rules: Option<&Ruleset>) -> Vec<V
 
         if let Some(drop) = rules.drops(&packet).first() {
             let message = format!("the firewall drops new connections to {protocol} {to} ({})", drop.rule);
-            let help = format!("to open the port, run: {}", drop.open_command(protocol, to));
-            verdicts.push(Code::Firewall.failed(message, help));
+            verdicts.push(Code::Firewall.failed(message, help(new_rules)));
         }
     }
     verdicts
+}
+
+/// A single rule for the port would admit the clients that the firewall denies, and still drop the invalid packets.
+fn help(new_rules: Option<&Path>) -> String {
+    let file = new_rules.map(|path| format!(" -f {}", shell::path(path))).unwrap_or_default();
+    format!(
+        "remove any rule against this service, and run the script that this prints: \
+         lvs-doctor firewall TOOL{file} DIRECTOR..."
+    )
 }

@@ -15,7 +15,7 @@ use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::table_file::TableFile;
 use lvs_core::text::pluralize;
-use lvs_protocol::candidates::Kind;
+use lvs_protocol::candidates::{self, Kind};
 use lvs_protocol::running_table::{Access, DaemonClaim, EmptyFile, RunningTable, Store};
 
 use super::edits::EditSchedule;
@@ -268,8 +268,7 @@ fn preview_merge(resolved: Resolved, settings: &Settings, host: &HostServices) -
     running.follow_hosts(&file.table, &hosts);
 
     let before = running.clone();
-    let candidate = Kind::Rules.substitute();
-    merge(&mut running, &mut file, host).map_err(|empty| match &candidate {
+    merge(&mut running, &mut file, host).map_err(|empty| match Kind::Rules.substitute() {
         Some(path) => {
             anyhow!("{path} has no rules; if another command wrote it, see whether that has failed")
         }
@@ -277,8 +276,7 @@ fn preview_merge(resolved: Resolved, settings: &Settings, host: &HostServices) -
     })?;
 
     let kept_edits = running.unsaved_edits();
-    // lvs-apply gives the director exactly the table of a candidate.
-    if candidate.is_some() {
+    if candidates::restores_table() {
         running.drop_unsaved_edits();
     }
 
