@@ -4,6 +4,8 @@
 
 pub use crate::ipvs::expiry::parse_for_sync;
 #[cfg(feature = "sys")]
+pub use crate::runtime::firewall::access::{allow_list_rule, remaining_drop};
+#[cfg(feature = "sys")]
 pub use crate::runtime::firewall::fixes::{UfwLine, iptables_program};
 #[cfg(feature = "sys")]
 pub use crate::runtime::firewall::placement::{Position, drops_unlisted_traffic, end_of_specific_rules};

@@ -71,7 +71,7 @@ enum Command {
         reports: Vec<PathBuf>,
     },
     /// Print the commands that open this director's firewall for its configuration
-    #[command(after_help = "Run it on each director, review the commands, and run them as root.\n\n\
+    #[command(after_help = "Run it as root on each director, review the commands, and run them.\n\n\
         Example: lvs-doctor firewall firewalld 192.168.15.100 192.168.15.101")]
     Firewall(FirewallArgs),
     /// Print the shell completion script

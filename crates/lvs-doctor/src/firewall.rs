@@ -1,12 +1,14 @@
 //! `lvs-doctor firewall`: prints the commands that open a director's firewall for its site.
 //!
-//! `site` reads the configuration, and `traffic` decides which packets it needs. The other modules write the commands for one
-//! tool each, without I/O. `notes` names what remains for the administrator.
+//! `site` reads the configuration, and `traffic` decides which packets it needs. `clients` compares the services' `ports` with
+//! the present rules. The other modules write the commands for one tool each, without I/O. `notes` names what remains for the administrator.
 
+mod clients;
 mod firewalld;
 mod iptables;
 mod nftables;
 mod notes;
+mod ports;
 mod rules;
 mod site;
 #[cfg(test)]
@@ -14,11 +16,14 @@ mod tests;
 mod traffic;
 mod ufw;
 
+use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
 
 use anyhow::{Context, Result, bail};
 use clap::ValueEnum;
+use lvs_core::internal::drops_unlisted_traffic;
 use lvs_core::runtime::firewall::{Ruleset, rulesets};
+use lvs_core::shell::word;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use self::site::Site;
@@ -34,6 +39,12 @@ pub(crate) enum Tool {
     Ufw,
     Nftables,
     Iptables,
+}
+
+impl fmt::Display for Tool {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.to_possible_value().ok_or(fmt::Error)?.get_name())
+    }
 }
 
 /// Parses the address of a director.
@@ -58,27 +69,30 @@ pub(crate) fn run(tool: Tool, directors: &[IpAddr], file: Option<&str>) -> Resul
     let site = Site::read(file)?;
     let traffic = Traffic::of(&site, directors)?;
 
-    // firewalld and ufw have fixed places for new rules, so their commands need no privileges to be printed.
-    let needs_rules =
-        matches!(tool, Tool::Nftables | Tool::Iptables) || tool == Tool::Firewalld && traffic.has_marks();
-    let present = match rulesets() {
-        Some(listings) => Ruleset::parse(&listings),
-        None if needs_rules => {
-            bail!("cannot list the present firewall rules\nrun this as root, with nft or iptables installed")
-        }
-        None => Ruleset::default(),
-    };
-    script(tool, &site, &traffic, &present)
+    let listings = rulesets().context(
+        "cannot list the present firewall rules\nrun this as root, with nft or iptables installed",
+    )?;
+    script(tool, &site, traffic, &Ruleset::parse(&listings))
 }
 
 /// Returns the commands in a subshell, so that a failure stops them without ending the shell into which they were pasted.
-fn script(tool: Tool, site: &Site, traffic: &Traffic, present: &Ruleset) -> Result<String> {
+fn script(tool: Tool, site: &Site, mut traffic: Traffic, present: &Ruleset) -> Result<String> {
     if let Some(manager) = manager(present).filter(|_| matches!(tool, Tool::Nftables | Tool::Iptables)) {
         bail!(
             "{manager} manages this firewall, and would discard other rules\nrun 'lvs-doctor firewall {manager}' instead"
         );
     }
 
+    if tool == Tool::Iptables
+        && nftables::filters(present, "input").any(|base| drops_unlisted_traffic(present, base))
+    {
+        bail!(
+            "a table of nftables filters this host, and iptables cannot open it\nrun 'lvs-doctor firewall nftables' instead"
+        );
+    }
+
+    let warnings = clients::restrict(tool, site, &mut traffic, present);
+    let traffic = &traffic;
     let mut lines = vec![
         format!(
             "# Opens this director's firewall for the configuration in {}.",
@@ -98,21 +112,24 @@ fn script(tool: Tool, site: &Site, traffic: &Traffic, present: &Ruleset) -> Resu
     if !traffic.nat_servers.is_empty() {
         lines.extend(track_nat_connections());
     }
+    for warning in warnings {
+        lines.push(format!("printf 'warning: %s\\n' {} >&2", word(&warning)));
+    }
     lines.push(")".to_owned());
 
     lines.extend(notes::of(tool, site, traffic));
     Ok(lines.join("\n") + "\n")
 }
 
-/// Returns the name of the tool that generates the present rules.
-fn manager(present: &Ruleset) -> Option<&'static str> {
+/// Returns the tool that generates the present rules.
+fn manager(present: &Ruleset) -> Option<Tool> {
     // A disabled ufw leaves empty chains behind.
     for chain in present.chains().iter().filter(|chain| !chain.rules.is_empty()) {
-        if chain.table == "firewalld" || chain.name == "INPUT_ZONES" {
-            return Some("firewalld");
+        if chain.table == "firewalld" || ["INPUT_ZONES", "INPUT_POLICIES"].contains(&chain.name.as_str()) {
+            return Some(Tool::Firewalld);
         }
         if chain.name == "ufw-before-input" {
-            return Some("ufw");
+            return Some(Tool::Ufw);
         }
     }
     None

@@ -1,7 +1,7 @@
 //! The commands of `lvs-doctor firewall` on nftables. Only the host's kernel has that, and it may lack IPVS, so the master
 //! answers the clients itself.
 
-use lab::fixtures::closed_directors::{ClosedDirectors, VIPS};
+use lab::fixtures::closed_directors::{ClosedDirectors, VIPS, dual_stack_host};
 use lab::fixtures::units;
 use lab::{Lab, SECONDS, wait};
 
@@ -54,5 +54,32 @@ fn printed_commands_open_nftables_for_clients_and_directors() {
             !backup.ok("nft -nn list table inet test").contains("112 counter packets 0")
                 && !master.ok("nft list table inet test").contains("invalid counter packets 0")
         });
+    }
+}
+
+#[test]
+fn printed_commands_keep_an_allow_list() {
+    if lab::lacks_firewall() {
+        return;
+    }
+    let lab = Lab::new();
+    let [director, allowed, denied] = [1, 8, 9].map(|last| dual_stack_host(&lab, last));
+    director.ok("ip address add 10.0.0.100/32 dev ens192");
+    director.write("/run/rules", "-A -t 10.0.0.100:80 -s rr\n-a -t 10.0.0.100:80 -r 10.0.0.11:80 -g\n");
+    let _program = director.serve("lab app director 80");
+
+    for (rules, has_warning) in [
+        ("ip saddr 10.0.0.8 tcp dport 80 accept; }", true),
+        ("jump gate; }; chain gate { ip saddr 10.0.0.8 return; drop; }", false),
+    ] {
+        let input = "chain input { type filter hook input priority 0; policy drop";
+        director.ok(&["nft", &format!("flush ruleset; table inet filter {{ {input}; {rules}; }}")]);
+        let open = "lvs-doctor firewall nftables 10.0.0.1 10.0.0.2 -f /run/rules | sh 2>&1";
+        let said = director.ok(&["sh", "-ec", open]);
+        assert_eq!(said.contains("10.0.0.100:80 was not opened"), has_warning, "{said}");
+
+        let request = "lab get 10.0.0.100:80 tcp";
+        wait(20 * SECONDS, request, || allowed.run(request).status == 0);
+        assert_ne!(denied.run(request).status, 0, "{rules}");
     }
 }

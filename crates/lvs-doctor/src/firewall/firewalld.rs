@@ -1,16 +1,16 @@
 //! Writes the commands for firewalld. Its rich rules that accept packets follow those that deny them.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 
 use lvs_core::addr::Family;
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
-use lvs_core::runtime::firewall::{Action, Field, Rule, Ruleset};
+use lvs_core::runtime::firewall::Ruleset;
 use lvs_core::shell::word;
 use lvs_protocol::firewall_rules::{
     Conditions, firewalld_accept, firewalld_accept_too_big, firewalld_notrack, protocol_name,
 };
 
+use super::ports::{self, Ports};
 use super::site::Site;
 use super::traffic::{Message, Traffic};
 
@@ -18,23 +18,6 @@ use super::traffic::{Message, Traffic};
 const ADD_FUNCTION: &str = r#"# A stored rule that cannot be loaded would close all ports at the next boot, so each is loaded first.
 add() { firewall-cmd -q "$@"; firewall-cmd -q --permanent "$@"; }"#;
 const FIND_ZONE: &str = r#"  zone=$(firewall-cmd --get-zone-of-interface="$interface" 2>/dev/null) || zone=$(firewall-cmd --get-default-zone)"#;
-
-/// A range of ports at a VIP.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Ports {
-    vip: IpAddr,
-    protocol: Protocol,
-    first: u16,
-    last: u16,
-}
-
-impl Ports {
-    /// Returns the ports in the syntax of a tool that separates a range with `separator`.
-    fn text(self, separator: char) -> String {
-        let Self { first, last, .. } = self;
-        if first == last { first.to_string() } else { format!("{first}{separator}{last}") }
-    }
-}
 
 pub(super) fn commands(site: &Site, traffic: &Traffic, present: &Ruleset) -> Vec<String> {
     let mut lines = vec![ADD_FUNCTION.to_owned()];
@@ -45,8 +28,13 @@ pub(super) fn commands(site: &Site, traffic: &Traffic, present: &Ruleset) -> Vec
         accepted.insert(firewalld_accept(Family::of(source.addr), &conditions));
     }
 
+    if !accepted.is_empty() {
+        lines.extend(in_active_zones(&accepted));
+    }
+
     for service in &traffic.services {
-        let all_ports = ports(service.key, site, present);
+        // A rich rule cannot test a mark.
+        let all_ports = ports::of(service.key, site, present);
         if let (ServiceKey::Mark { mark, .. }, true) = (service.key, all_ports.is_empty()) {
             lines.push(format!("echo 'mark {mark} stays closed: add the rule that sets it, and print these commands again' >&2"));
         }
@@ -55,7 +43,9 @@ pub(super) fn commands(site: &Site, traffic: &Traffic, present: &Ruleset) -> Vec
             let (family, name) = (Family::of(vip), protocol_name(protocol));
             let conditions =
                 format!("destination address={vip} port port={} protocol={name}", ports.text('-'));
-            accepted.insert(firewalld_accept(family, &conditions));
+            if !service.is_restricted {
+                accepted.insert(firewalld_accept(family, &conditions));
+            }
             // NAT needs connection tracking.
             if service.is_nat {
                 continue;
@@ -79,9 +69,21 @@ pub(super) fn commands(site: &Site, traffic: &Traffic, present: &Ruleset) -> Vec
     lines
 }
 
+/// Returns the commands that add the directors' rules to each zone in use, because a zone may list a director as its source.
+fn in_active_zones(rules: &BTreeSet<String>) -> Vec<String> {
+    let mut lines = vec![
+        "# The directors' packets, in whichever zone their addresses select.".to_owned(),
+        "for zone in $(firewall-cmd --get-active-zones | grep -o '^[^ ]*'); do".to_owned(),
+    ];
+    lines.extend(rules.iter().map(|option| format!("  add --zone=\"$zone\" {option}")));
+    lines.push("done".to_owned());
+    lines
+}
+
 /// Returns the commands that add rules to the zone of each interface, or to the default zone if no interface is known.
 fn in_zones(interfaces: &BTreeSet<&str>, rules: &BTreeSet<String>) -> Vec<String> {
-    let mut lines = vec!["# The directors' packets and the services.".to_owned()];
+    let mut lines =
+        vec!["# The directors' packets, and the services for all sources that you do not deny.".to_owned()];
     if interfaces.is_empty() {
         lines.extend(rules.iter().map(|option| format!("add {option}")));
         return lines;
@@ -102,48 +104,4 @@ fn of_message(message: Message) -> String {
             format!("destination address={group} port port={port} protocol=udp")
         }
     }
-}
-
-/// Returns the ports of a service. A rich rule cannot test a mark, so those of a mark come from the rules that set it.
-fn ports(key: ServiceKey, site: &Site, present: &Ruleset) -> Vec<Ports> {
-    let (mark, family) = match key {
-        ServiceKey::Mark { mark, family } => (mark, family),
-        ServiceKey::Addr { protocol, vip } => {
-            let (first, last) = if vip.port == 0 { (1, u16::MAX) } else { (vip.port, vip.port) };
-            return vec![Ports { vip: vip.addr, protocol, first, last }];
-        }
-    };
-
-    let mut found = Vec::new();
-    for rule in
-        present.rules().filter(|rule| matches!(rule.action, Action::Mark { value, .. } if value == mark))
-    {
-        for vip in site.vips().into_iter().chain(rule.addresses(Field::Destination)) {
-            if Family::of(vip) == family && rule.admits_address(Field::Destination, vip) == Some(true) {
-                found.extend(marked_ports(rule, vip));
-            }
-        }
-    }
-    found
-}
-
-/// Returns the ports that a rule selects. There are none if it names neither the VIP nor a port, as with an ipset.
-fn marked_ports(rule: &Rule, vip: IpAddr) -> Vec<Ports> {
-    let mut found: Vec<Ports> = Vec::new();
-    if !rule.tests(Field::Destination) && !rule.tests(Field::Port) {
-        return found;
-    }
-
-    for protocol in [Protocol::Tcp, Protocol::Udp] {
-        if rule.admits_number(Field::Protocol, protocol.number()) != Some(true) {
-            continue;
-        }
-        for port in (1..=u16::MAX).filter(|port| rule.admits_number(Field::Port, *port) == Some(true)) {
-            match found.last_mut() {
-                Some(range) if range.protocol == protocol && range.last == port - 1 => range.last = port,
-                _ => found.push(Ports { vip, protocol, first: port, last: port }),
-            }
-        }
-    }
-    found
 }

@@ -1,8 +1,8 @@
 //! Writes the commands for iptables and ip6tables.
 
 use lvs_core::addr::Family;
-use lvs_core::internal::{Position, end_of_specific_rules, iptables_program};
-use lvs_core::runtime::firewall::Ruleset;
+use lvs_core::internal::{Position, iptables_program};
+use lvs_core::runtime::firewall::{Chain, Ruleset};
 use lvs_core::shell::word;
 
 use super::rules::{Group, Rule, header};
@@ -37,23 +37,25 @@ pub(super) fn commands(rules: &[Rule], present: &Ruleset) -> Vec<String> {
     lines
 }
 
+/// Returns the base chains of a hook in the filter tables of iptables.
+pub(super) fn filters<'a>(present: &'a Ruleset, hook: &'a str) -> impl Iterator<Item = &'a Chain> {
+    present.chains().iter().filter(move |chain| {
+        chain.table == "filter" && chain.hook.as_deref() == Some(hook) && iptables_program(chain).is_some()
+    })
+}
+
 /// Returns a place in each backend of iptables that has a filter table, because a packet must pass both.
 fn places(present: &Ruleset, family: Family, group: Group) -> Vec<Place> {
-    let name = group.hook().to_uppercase();
     let mut places = Vec::new();
-    for base in present.chains() {
-        let is_wanted = base.family == header(family) && base.table == "filter" && base.name == name;
-        let Some(program) = iptables_program(base).filter(|_| is_wanted) else { continue };
-        let Position { chain, index } = match group {
-            Group::Services => end_of_specific_rules(present, base),
-            Group::Cluster | Group::Replies => Position { chain: base, index: 0 },
-        };
+    for base in filters(present, group.hook()).filter(|base| base.family == header(family)) {
+        let Some(program) = iptables_program(base) else { continue };
+        let Position { chain, index } = group.position(present, base);
         places.push(Place { program, chain: chain.name.clone(), index });
     }
 
     if places.is_empty() {
         let program = if family == Family::Inet { "iptables" } else { "ip6tables" };
-        places.push(Place { program: program.to_owned(), chain: name, index: 0 });
+        places.push(Place { program: program.to_owned(), chain: group.hook().to_uppercase(), index: 0 });
     }
     places
 }

@@ -3,7 +3,7 @@
 //! A table of our own would be useless, because a packet that it accepts is still dropped by the administrator's. Each of
 //! the administrator's tables therefore gets a chain for each group, which one transaction refills.
 
-use lvs_core::internal::{Position, drops_unlisted_traffic, end_of_specific_rules, iptables_program};
+use lvs_core::internal::{Position, drops_unlisted_traffic, iptables_program};
 use lvs_core::runtime::firewall::{Chain, Ruleset};
 use lvs_core::shell::word;
 
@@ -25,18 +25,14 @@ pub(super) fn commands(rules: &[Rule], present: &Ruleset) -> Option<Vec<String>>
 
             lines.push(group.comment().to_owned());
             lines.extend(fill_chain(base, chain_name(group), &members));
-            let position = match group {
-                Group::Services => end_of_specific_rules(present, base),
-                Group::Cluster | Group::Replies => Position { chain: base, index: 0 },
-            };
-            lines.push(add_jump(position, chain_name(group)));
+            lines.push(add_jump(group.position(present, base), chain_name(group)));
         }
     }
     Some(lines)
 }
 
 /// Returns the base chains of a hook that make up the firewall, as opposed to those of fail2ban or iptables.
-fn filters<'a>(present: &'a Ruleset, hook: &'a str) -> impl Iterator<Item = &'a Chain> {
+pub(super) fn filters<'a>(present: &'a Ruleset, hook: &'a str) -> impl Iterator<Item = &'a Chain> {
     present.chains().iter().filter(move |chain| {
         chain.hook.as_deref() == Some(hook)
             && ["inet", "ip", "ip6"].contains(&chain.family.as_str())

@@ -3,7 +3,9 @@
 use std::net::IpAddr;
 
 use lvs_core::addr::{Endpoint, Family};
+use lvs_core::internal::{Position, end_of_specific_rules};
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
+use lvs_core::runtime::firewall::{Chain, Ruleset};
 use lvs_protocol::firewall_rules::{Conditions, protocol_name};
 
 use super::traffic::{Message, Traffic};
@@ -26,9 +28,17 @@ impl Group {
         if self == Self::Replies { "forward" } else { "input" }
     }
 
+    /// Returns the place for this group's rules among those that packets pass from `base`.
+    pub(super) fn position<'a>(self, present: &'a Ruleset, base: &'a Chain) -> Position<'a> {
+        match self {
+            Self::Services => end_of_specific_rules(present, base),
+            Self::Cluster | Self::Replies => Position { chain: base, index: 0 },
+        }
+    }
+
     pub(super) fn comment(self) -> &'static str {
         match self {
-            Self::Services => "# The services, after your rules that deny clients.",
+            Self::Services => "# Opens the services to all sources, except those that your rules deny.",
             Self::Cluster => {
                 "# The directors' packets, and those of open connections that connection tracking considers invalid."
             }
@@ -56,21 +66,24 @@ pub(super) fn of(traffic: &Traffic) -> Vec<Rule> {
     }
 
     for service in &traffic.services {
-        match service.key {
+        let (family, packets) = match service.key {
             ServiceKey::Addr { protocol, vip } => {
                 let (family, packets) =
                     (Family::of(vip.addr), to(vip.addr).and(&Conditions::port(protocol, vip.port)));
                 if protocol == Protocol::Tcp {
                     add(Group::Cluster, family, packets.invalid());
                 }
-                add(Group::Services, family, packets);
+                (family, packets)
             }
             ServiceKey::Mark { mark, family } => {
                 let nft = format!("meta protocol {} meta mark {mark}", header(family));
                 let packets = Conditions::new(format!("-m mark --mark {mark}"), nft);
                 add(Group::Cluster, family, packets.and(&Conditions::port(Protocol::Tcp, 0)).invalid());
-                add(Group::Services, family, packets);
+                (family, packets)
             }
+        };
+        if !service.is_restricted {
+            add(Group::Services, family, packets);
         }
     }
 

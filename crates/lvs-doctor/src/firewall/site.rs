@@ -115,6 +115,17 @@ impl Site {
         of_routers.chain(of_sync).map(String::as_str).filter(|name| !name.is_empty()).collect()
     }
 
+    /// Returns the interfaces on which the clients of a VIP arrive. Without a configured one, that may be any.
+    pub(super) fn interfaces_for(&self, vip: IpAddr) -> BTreeSet<&str> {
+        let router = self.routers.iter().find(|router| router.vips.contains(&vip));
+        match router.and_then(|router| router.interface.as_deref()) {
+            Some(name) => BTreeSet::from([name]),
+            None => {
+                self.addresses.iter().map(|(name, _)| name.as_str()).filter(|name| *name != "lo").collect()
+            }
+        }
+    }
+
     fn load(&mut self, file: String) -> Result<Config> {
         let parsed = config::load_as(Deployment::detect().compatibility(), &file, Tool::Tcpcheck, None)
             .with_context(|| file.clone())?;

@@ -25,7 +25,7 @@ fn printed(tool: Tool, text: &str, directors: &str, present: &Ruleset) -> Result
     };
     site.use_instances(config);
     let directors: Vec<_> = directors.split(' ').map(|text| parse_director(text).unwrap()).collect();
-    script(tool, &site, &Traffic::of(&site, &directors)?, present)
+    script(tool, &site, Traffic::of(&site, &directors)?, present)
 }
 
 /// Returns the conditions of the iptables rules for the directors' packets.
@@ -38,9 +38,15 @@ fn messages(text: &str, directors: &str) -> Vec<String> {
 
 #[test]
 fn floating_ip_needs_only_its_advertisements() {
-    let with = |lines| messages(&instance("eth0", "10.0.0.100", lines), "10.0.0.1");
-    assert_eq!(with("unicast_peer {\n10.9.0.2\n}"), ["10.0.0.1/32 -p 112", "10.9.0.2/32 -p 112"]);
-    assert_eq!(with("authentication {\nauth_type AH\nauth_pass x\n}"), ["10.0.0.1/32 -p 51"]);
+    let with = |lines| messages(&instance("eth0", "10.0.0.100", lines), DIRECTORS);
+    assert_eq!(
+        with("unicast_peer {\n10.9.0.2\n}"),
+        ["10.0.0.1/32 -p 112", "10.0.0.2/32 -p 112", "10.9.0.2/32 -p 112"]
+    );
+    assert_eq!(
+        with("authentication {\nauth_type AH\nauth_pass x\n}"),
+        ["10.0.0.1/32 -p 51", "10.0.0.2/32 -p 51"]
+    );
 }
 
 #[test]
@@ -59,6 +65,7 @@ fn addresses_that_would_split_the_cluster_are_refused() {
     let site = instance("eth0", "10.0.0.100", "") + &instance("eth1", "10.1.0.100", "");
     for (directors, reason) in [
         ("10.0.0.2", "none of the addresses belongs to this host"),
+        ("10.0.0.1 10.1.0.1", "all of the addresses belong to this host"),
         ("10.0.0.1 10.0.0.100", "10.0.0.100 is a VIP"),
         (DIRECTORS, "sends from 10.1.0.1 on eth1"),
     ] {
@@ -74,7 +81,9 @@ fn addresses_that_would_split_the_cluster_are_refused() {
 fn firewalld_opens_the_ports_that_get_a_mark() {
     let site = instance("eth0", "10.0.0.100", "") + &WEB.replace("10.0.0.100 80", "fwmark 7");
     let opened = |conditions: &str| {
-        let saved = format!("*mangle\n-A PREROUTING {conditions} -j MARK --set-xmark 0x7/0xffffffff\n");
+        let saved = format!(
+            "*mangle\n-A PREROUTING {conditions} -j MARK --set-xmark 0x7/0xffffffff\n*filter\n-A INPUT_ZONES -g IN_public\n"
+        );
         let script = printed(Tool::Firewalld, &site, DIRECTORS, &Ruleset::from_saved("ip", &saved)).unwrap();
         let ports = script
             .lines()
@@ -89,7 +98,89 @@ fn firewalld_opens_the_ports_that_get_a_mark() {
 #[test]
 fn another_tool_than_the_one_in_use_is_refused() {
     let ufw = Ruleset::from_saved("ip", "*filter\n-A ufw-before-input -i lo -j ACCEPT\n");
-    let error = |tool, present| printed(tool, WEB, DIRECTORS, present).unwrap_err().to_string();
+    let error = |tool, present: &Ruleset| printed(tool, WEB, DIRECTORS, present).unwrap_err().to_string();
     assert!(error(Tool::Iptables, &ufw).starts_with("ufw manages"));
     assert!(error(Tool::Nftables, &Ruleset::default()).starts_with("nftables has no input chain"));
+    let nftables = inet_table("filter", "", "");
+    assert!(error(Tool::Iptables, &nftables).starts_with("a table of nftables"));
+}
+
+/// Returns a table whose input chain drops by default.
+fn inet_table(name: &str, input: &str, chains: &str) -> Ruleset {
+    let input = format!("chain input {{; type filter hook input priority 0;policy drop; {input}; }}");
+    Ruleset::from_nft(&format!("table inet {name} {{; {input}; {chains}; }}").replace("; ", "\n"))
+}
+
+fn filter_table(rules: &str) -> Ruleset {
+    Ruleset::from_saved("ip", &format!("*filter\n:INPUT DROP\n-A {}\n", rules.replace("; ", "\n-A ")))
+}
+
+/// Returns whether the script opens the web service, and its warning.
+fn outcome(tool: Tool, present: &Ruleset) -> (bool, String) {
+    let script = printed(tool, &(instance("eth0", "10.0.0.100", "") + WEB), DIRECTORS, present).unwrap();
+    assert!(script.to_lowercase().contains("invalid"), "{script}");
+    let openings = ["--dport 80 -j ACCEPT", "dport 80 accept", "port=80 protocol=tcp accept"];
+    let (warnings, commands): (Vec<_>, Vec<_>) = script.lines().partition(|line| line.ends_with(">&2"));
+    (openings.iter().any(|text| commands.concat().contains(text)), warnings.concat())
+}
+
+#[test]
+fn service_with_an_allow_list_is_not_opened() {
+    let ufw = "INPUT -j ufw-before-input; ufw-before-input -j ufw-user-input; ufw-user-input";
+    let zone = "chain work {; tcp dport 80 accept; }";
+    for (tool, present) in [
+        (Tool::Iptables, filter_table("INPUT -s 10.0.0.8 -p tcp --dport 80 -j ACCEPT")),
+        (Tool::Iptables, filter_table("INPUT -s 10.0.0.8 -d 10.0.0.100 -j ACCEPT")),
+        (Tool::Iptables, filter_table("INPUT -i eth1 -p tcp --dport 80 -j ACCEPT")),
+        (Tool::Iptables, filter_table("INPUT -p tcp --dport 80 -m limit --limit 9/s -j ACCEPT")),
+        (Tool::Iptables, filter_table("INPUT -p tcp --dport 80 -j WEB; WEB -s 10.0.0.8 -j ACCEPT")),
+        (
+            Tool::Iptables,
+            filter_table("INPUT -j WEB; WEB -s 10.0.0.9 -j RETURN; WEB -p tcp --dport 80 -j ACCEPT"),
+        ),
+        (Tool::Ufw, filter_table(&format!("{ufw} -s 10.0.0.8 -p tcp --dport 80 -j ACCEPT"))),
+        (Tool::Nftables, inet_table("filter", "ip saddr @staff tcp dport { 22, 80 } accept", "")),
+        (Tool::Nftables, inet_table("filter", "ip saddr . tcp dport @allowed accept", "")),
+        (Tool::Firewalld, inet_table("firewalld", "ip saddr 10.0.0.8 goto work", zone)),
+    ] {
+        let (is_opened, warning) = outcome(tool, &present);
+        assert!(!is_opened && warning.contains("admits only some clients"), "{present:?}: {warning}");
+    }
+}
+
+#[test]
+fn rules_for_other_traffic_or_all_clients_cause_no_warning() {
+    for rules in [
+        "INPUT -s 10.0.0.8 -p tcp --dport 22 -j ACCEPT; INPUT -s 10.0.0.7 -j ACCEPT",
+        "INPUT -s 10.0.0.8 -d 10.0.0.1 -p tcp --dport 80 -j ACCEPT",
+        "INPUT -s 10.0.0.8 -p tcp --dport 80 -j ACCEPT; INPUT -p tcp --dport 80 -j ACCEPT",
+        "INPUT -j GATE; GATE -s 10.0.0.8 -j RETURN; GATE -j DROP",
+        "INPUT -i eth1 -j DROP",
+    ] {
+        assert_eq!(outcome(Tool::Iptables, &filter_table(rules)), (true, String::new()), "{rules}");
+    }
+    let zone = "chain public_allow {; ip daddr 10.0.0.100 tcp dport 80 accept; }";
+    let opened_before = inet_table("firewalld", "iifname \"eth0\" goto public_allow", zone);
+    assert_eq!(outcome(Tool::Firewalld, &opened_before), (true, String::new()));
+}
+
+#[test]
+fn rule_that_still_drops_the_clients_is_named() {
+    let (by_interface, world) = ("iifname vmap { \"eth0\" : jump world }", "chain world {; reject; }");
+    for (tool, present, rule) in [
+        (Tool::Iptables, filter_table("INPUT -s 10.0.0.8 -j ACCEPT; INPUT -i eth0 -j DROP"), "-i eth0"),
+        (Tool::Iptables, filter_table("INPUT -p tcp --tcp-flags FIN,SYN,RST,ACK SYN -j DROP"), "SYN -j DROP"),
+        (Tool::Nftables, inet_table("filter", by_interface, world), "reject"),
+    ] {
+        let warning = outcome(tool, &present).1;
+        assert!(warning.contains("stays closed") && warning.contains(rule), "{rule}: {warning}");
+    }
+}
+
+#[test]
+fn no_service_is_opened_before_the_rules_of_its_tool_are_loaded() {
+    for tool in [Tool::Ufw, Tool::Firewalld] {
+        let (is_opened, warning) = outcome(tool, &Ruleset::default());
+        assert!(!is_opened && warning.contains("are not loaded"), "{warning}");
+    }
 }

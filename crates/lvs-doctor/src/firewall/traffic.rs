@@ -30,6 +30,8 @@ pub(super) struct Service {
     pub key: ServiceKey,
     /// True if all replies pass the director, so that connection tracking can follow the connections.
     pub is_nat: bool,
+    /// True if the administrator's rules alone decide which clients may connect.
+    pub is_restricted: bool,
 }
 
 /// The packets that a director must accept.
@@ -46,14 +48,14 @@ pub(super) struct Traffic {
 
 impl Traffic {
     /// # Errors
-    /// `directors` has a VIP, or lacks an address from which this host sends.
+    /// `directors` has a VIP, or lacks the other directors or an address from which this host sends.
     pub(super) fn of(site: &Site, directors: &[IpAddr]) -> Result<Self> {
         let directors = Directors::new(site, directors)?;
         let mut traffic = Self::default();
 
         for (key, entry) in &site.table.services {
             let is_nat = entry.servers.values().all(|server| server.forward == Forward::Masq);
-            traffic.services.push(Service { key: *key, is_nat });
+            traffic.services.push(Service { key: *key, is_nat, is_restricted: false });
 
             let protocol = match *key {
                 ServiceKey::Addr { protocol, vip } => {
@@ -82,10 +84,6 @@ impl Traffic {
             traffic.admit_connection_sync(&directors)?;
         }
         Ok(traffic)
-    }
-
-    pub(super) fn has_marks(&self) -> bool {
-        self.services.iter().any(|service| service.key.vip().is_none())
     }
 
     /// Returns true if a rule admits every IPv6 host of the LAN, because the directors' link-local addresses are unknown.
@@ -157,6 +155,12 @@ impl<'a> Directors<'a> {
         let mut addresses = BTreeSet::from_iter(given.iter().copied());
         for router in &site.routers {
             addresses.extend(router.peers.iter().chain(&router.source));
+        }
+        let is_own = |address: &IpAddr| site.addresses.iter().any(|(_, own)| own == address);
+        if !site.routers.is_empty() && addresses.iter().all(is_own) {
+            bail!(
+                "all of the addresses belong to this host\nalso name the other directors, or each would become master"
+            );
         }
         Ok(Self { site, addresses })
     }

@@ -1,5 +1,6 @@
 //! The host's firewall: listing its rules, parsing them, and predicting whether they drop a packet.
 
+pub(crate) mod access;
 pub(crate) mod fixes;
 mod iptables;
 mod listing;

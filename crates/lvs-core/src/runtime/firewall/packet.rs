@@ -2,7 +2,8 @@
 
 use std::net::IpAddr;
 
-use super::rule::{Rule, all};
+use super::Chain;
+use super::rule::{Match, Rule, all};
 use super::values::{Field, Value};
 use crate::addr::Family;
 use crate::ipvs::table::Protocol;
@@ -114,7 +115,17 @@ impl<'a> Inbound<'a> {
 
     /// Returns whether the packet meets all conditions of a rule, or `None` if that is unknown.
     pub(super) fn matches(&self, rule: &Rule) -> Option<bool> {
-        all(rule.matches.iter().map(|condition| condition.test(|field, value| self.has(field, value))))
+        all(rule.matches.iter().map(|condition| self.meets(condition)))
+    }
+
+    pub(super) fn meets(&self, condition: &Match) -> Option<bool> {
+        condition.test(|field, value| self.has(field, value))
+    }
+
+    /// Returns true if the chain's table handles the packet's family.
+    pub(super) fn is_seen_by(&self, chain: &Chain) -> bool {
+        ["netdev", "inet", if self.family == Family::Inet { "ip" } else { "ip6" }]
+            .contains(&chain.family.as_str())
     }
 
     fn has(&self, field: Field, value: &Value) -> Option<bool> {

@@ -31,7 +31,13 @@ pub fn drops_unlisted_traffic(rules: &Ruleset, base: &Chain) -> bool {
 /// Returns the place before the rules with which `chain`, or a chain that it always calls, drops all remaining packets.
 fn final_drop<'a>(rules: &'a Ruleset, chain: &'a Chain, depth: usize) -> Option<Position<'a>> {
     for (index, text) in chain.rules.iter().enumerate() {
-        let Some(rule) = chain.parse(text).into_iter().find(|rule| rule.matches.is_empty()) else { continue };
+        let parsed = chain.parse(text);
+        // The packets that return are the permitted ones, so the drop that follows denies certain clients.
+        if depth > 0 && parsed.iter().any(|rule| rule.action == Action::Return) {
+            return None;
+        }
+
+        let Some(rule) = parsed.into_iter().find(|rule| rule.matches.is_empty()) else { continue };
         let name = match &rule.action {
             Action::Drop => return Some(before_general_drops(chain, index)),
             Action::Jump(name) | Action::Goto(name) if depth < MAX_JUMP_DEPTH => name,
@@ -39,11 +45,7 @@ fn final_drop<'a>(rules: &'a Ruleset, chain: &'a Chain, depth: usize) -> Option<
             _ => continue,
         };
 
-        let is_called = |other: &&Chain| {
-            (other.syntax, &other.family, &other.table, &other.name)
-                == (chain.syntax, &chain.family, &chain.table, name)
-        };
-        let Some(called) = rules.chains().iter().find(is_called) else { continue };
+        let Some(called) = rules.called_chain(chain, name) else { continue };
         match final_drop(rules, called, depth + 1) {
             // That chain only logs and drops, so the rules that deny a client may call it too.
             Some(Position { chain: last, index: 0 }) if last.name == called.name => {
@@ -102,6 +104,7 @@ mod tests {
             ("INPUT -j REJECT; INPUT -p tcp --dport 22 -j ACCEPT", ("INPUT", 0)),
             ("INPUT -s 10.0.0.9 -j DENY; INPUT -j DENY; DENY -j LOG; DENY -j DROP", ("INPUT", 1)),
             ("INPUT -j SITE; SITE -s 10.0.0.9 -j DROP; SITE -j REJECT", ("SITE", 1)),
+            ("INPUT -j GATE; GATE -s 10.0.0.8 -j RETURN; GATE -j DROP", ("INPUT", 1)),
             ("INPUT -j BANS; BANS -s 10.0.0.9 -j DROP; BANS -j RETURN", ("INPUT", 1)),
         ] {
             let saved = format!("*filter\n-A {}\n", listed.replace("; ", "\n-A "));

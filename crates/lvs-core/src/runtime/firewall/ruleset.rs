@@ -170,6 +170,26 @@ impl Ruleset {
         self.chains.iter().flat_map(Chain::parsed_rules)
     }
 
+    /// Returns the chain that a rule of `caller` means by `name`.
+    pub(super) fn called_chain(&self, caller: &Chain, name: &str) -> Option<&Chain> {
+        self.chains.iter().find(|chain| {
+            chain.name == name
+                && (chain.syntax, &chain.family, &chain.table)
+                    == (caller.syntax, &caller.family, &caller.table)
+        })
+    }
+
+    /// Returns a copy in which each chain is evaluated with other rules.
+    pub(super) fn with_parsed_rules(&self, rules_of: impl Fn(&Chain) -> Vec<Rule>) -> Self {
+        Self {
+            chains: self
+                .chains
+                .iter()
+                .map(|chain| Chain { parsed: rules_of(chain), ..chain.clone() })
+                .collect(),
+        }
+    }
+
     /// Returns all chains.
     pub fn chains(&self) -> &[Chain] {
         &self.chains

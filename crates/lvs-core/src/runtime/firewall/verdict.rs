@@ -4,7 +4,6 @@ use std::collections::HashMap;
 
 use super::packet::Path;
 use super::{Action, Chain, Inbound, Rule, Ruleset, Syntax};
-use crate::addr::Family;
 
 /// The kernel's limit on nested jumps.
 pub(super) const MAX_JUMP_DEPTH: usize = 16;
@@ -116,7 +115,6 @@ impl Ruleset {
 
     /// Returns each base chain that sees the packet, with what can happen there.
     fn traverse(&self, packet: &Inbound<'_>, goal: Goal) -> Vec<(&Chain, Outcomes<'_>)> {
-        let families = ["netdev", "inet", if packet.family == Family::Inet { "ip" } else { "ip6" }];
         let hooks = match packet.path {
             Path::Received => ["prerouting", "input"],
             Path::Forwarded => ["prerouting", "forward"],
@@ -130,7 +128,7 @@ impl Ruleset {
                 Goal::Notrack if hook == "ingress" => !matches!(packet.path, Path::Sent),
                 Goal::Notrack => hook == hooks[0] && base.is_raw,
             };
-            if !is_relevant || !families.contains(&base.family.as_str()) {
+            if !is_relevant || !packet.is_seen_by(base) {
                 continue;
             }
             let mut chains = HashMap::new();
