@@ -39,7 +39,7 @@ impl Daemon {
         let Some(sharing) = &self.sharing else { return };
         let cluster = sharing.cluster(now);
         let mut due: Vec<Drained> = self.monitor.rolling_sticky_servers().collect();
-        if due.is_empty() || cluster.is_starting || roll::is_running() {
+        if due.is_empty() || cluster.is_starting || roll::may_be_running() {
             return;
         }
 
