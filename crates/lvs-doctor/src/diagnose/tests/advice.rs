@@ -211,7 +211,7 @@ fn ipvsadm_service_is_masked_only_once_the_table_is_saved() {
     for (has_unsaved_changes, command) in [(true, "lvs-apply --edit  #"), (false, "systemctl mask ipvsadm")] {
         let mut evidence = with_rules(balancer("tcp", &[]));
         evidence.config.has_unsaved_changes = has_unsaved_changes;
-        evidence.config.saved_table = Some(lvs_protocol::checksums::Checksum::of("saved"));
+        evidence.config.saved_table = Some(Checksum::of("saved"));
         evidence.ipvsadm_service = Some(IpvsadmService::default());
 
         let fix = finding(&evidence, &Code::IpvsadmService).fix;

@@ -23,7 +23,7 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
         } else if other.differences == [Part::CheckOptions] {
             align_options(evidence)
         } else {
-            show_difference(evidence, other.address)
+            show_difference(evidence, other.address, &other.differences)
         };
         found.add(Warning, Code::DirectorsDiffer, other.address, &cause, &fix);
     }
@@ -32,10 +32,12 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
 /// Returns the command that shows how the tables and the drains differ.
 ///
 /// It offers no direction for a copy. A change begins on the backup and a drain on the master, so either may be right.
-fn show_difference(evidence: &Evidence, other: IpAddr) -> String {
+fn show_difference(evidence: &Evidence, other: IpAddr, differences: &[Part]) -> String {
     let is_link_local = matches!(other, IpAddr::V6(address) if address.is_unicast_link_local());
     let host = if is_link_local { "OTHER".to_owned() } else { other.to_string() };
-    let with = if fixes::edits_copies(evidence) { " with lvs-apply --edit" } else { "" };
+    let files = if differences.contains(&Part::CheckOptions) { " both" } else { "" };
+    let with =
+        if fixes::edits_copies(evidence) { format!(" with lvs-apply --edit{files}") } else { String::new() };
     format!(
         "lvs-doctor compare <(lvs-doctor --json) <(ssh {host} lvs-doctor --json)  \
          # then finish the change{with}, or repeat the drain or resume"
