@@ -7,7 +7,7 @@ use lab::{Daemon, SECONDS, Signal, pause, wait};
 
 use crate::options_file::{ROUTER, expect, start};
 use crate::reset_after::{TEMPLATE_SYSCTL, connect_to_both, errors, site_with_vip};
-use crate::site::weights;
+use crate::site::{FILE, weights};
 use crate::web_site::WebSite;
 
 /// No attempt times out during a test, so only the option can change a weight.
@@ -135,6 +135,23 @@ fn overdue_server_with_sticky_clients_prevents_no_evacuation() {
 
     expect(&site.director, "tcpcheck drain 10.0.0.2 --evacuate --wait 5m", 0, "is evacuated");
     site.expect(&[(1, 1)]);
+}
+
+#[test]
+fn overdue_server_of_a_sticky_service_has_its_weight_for_the_whole_roll() {
+    let site = site_with_vip(true);
+    let other = "-A -u 10.0.0.100:53\n-a -u 10.0.0.100:53 -r 10.0.0.3\n-a -u 10.0.0.100:53 -r 10.0.0.4\n";
+    site.director.write(FILE, &(site.director.read(FILE) + other));
+    let _daemon = watch(&site, CHECKS);
+    hang(&site);
+
+    // This roll leaves `expire_quiescent_template` off, so only its lock can explain the weight.
+    let roll =
+        site.director.spawn(&["tcpcheck", "roll", "10.0.0.3", "--grace", "0", "--", "sh", "-c", "sleep 5"]);
+    roll.wait_for_line("running sh", 10 * SECONDS);
+    assert_eq!(weights(&site.director), BOTH);
+    assert_eq!(site.director.read(TEMPLATE_SYSCTL).trim(), "0");
+    site.expect(DIVERTED);
 }
 
 #[test]

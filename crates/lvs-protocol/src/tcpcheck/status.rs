@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-use lvs_core::addr::Endpoint;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::NotifyStatus;
 use serde::{Deserialize, Serialize};
@@ -218,15 +217,6 @@ impl Status {
         for (service, counts) in self.services.iter_mut().zip(counts) {
             service.servers.iter_mut().zip(counts).for_each(|(server, n)| server.connections = Some(*n));
         }
-    }
-
-    /// Returns true if a server has weight 0 only because a check is overdue. It gets its weight back as soon as that would
-    /// move its sticky clients.
-    pub fn is_only_overdue(&self, server: Endpoint) -> bool {
-        let address = server.to_string();
-        let servers = self.services.iter().flat_map(|service| &service.servers);
-        let mut idle = servers.filter(|server| server.address == address && server.weight == 0).peekable();
-        idle.peek().is_some() && idle.all(|server| server.overdue)
     }
 
     /// Returns true if all real servers are up, all services have their quorum, and no VIP has become unreachable.

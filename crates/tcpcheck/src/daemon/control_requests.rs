@@ -21,6 +21,7 @@ use crate::control::status_json::{mask_options, snapshot};
 use crate::control::{metrics, readiness};
 use crate::drain::drain_list::DrainList;
 use crate::passive::connection_counts::Counts;
+use crate::sysctls::roll;
 
 /// A client's request for the status.
 #[derive(Clone, Copy)]
@@ -33,6 +34,12 @@ pub(super) struct StatusRequest {
 impl Daemon {
     /// Responds to a control request.
     pub(super) fn serve(&mut self, request: &control_socket::Request) {
+        // A roll or an evacuation sends a request after it has taken its lock, and before it turns a sysctl on.
+        if self.monitor.has_overdue_server() {
+            self.monitor.set_has_roll(roll::may_be_running());
+            self.apply_changes(clock::now());
+        }
+
         if let Some(result) = self.execute_request(request).transpose() {
             self.runtime.respond(request.client, encode_response(result));
         }

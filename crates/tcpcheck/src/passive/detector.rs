@@ -29,6 +29,7 @@ use crate::passive::half_open;
 use crate::passive::sampling_rate::SamplingRate;
 use crate::passive::stall_detection::Stall;
 use crate::passive::witness::{self, MAX_WITNESSES};
+use crate::sysctls::roll;
 
 /// How many check numbers after those of the regular checks belong to the fast probes and their witnesses.
 pub(crate) const ENGINE_NUMBERS: usize = MAX_SERIES * (1 + MAX_WITNESSES);
@@ -117,6 +118,9 @@ impl Detector {
             // A roll changes the sysctl, possibly during a diversion.
             if self.series.iter().any(Option::is_some) || monitor.has_overdue_server() {
                 monitor.set_keeps_bound_clients(keeps_bound_clients());
+            }
+            if monitor.has_overdue_server() {
+                monitor.set_has_roll(roll::may_be_running());
             }
         }
         report_waits(monitor, engine, now);
@@ -410,6 +414,7 @@ fn report_waits(monitor: &mut Monitor, engine: &mut Engine, now: Time) {
     }
     if has_new_suspect {
         monitor.set_keeps_bound_clients(keeps_bound_clients());
+        monitor.set_has_roll(roll::may_be_running());
     }
 }
 

@@ -216,11 +216,9 @@ impl<'a> Evacuation<'a> {
     /// Fails if the evacuation would harm a service, or the clients of another server.
     fn check(&self) -> Result<()> {
         if self.has_sticky_clients() && IpvsSysctl::ExpireQuiescentTemplate.is_off() {
-            let mut others = read_entries(&(&persistent_entries(&self.table) - &self.entries))?;
-            others.retain(|(_, other)| {
-                other.server.weight == 0 && !self.status.is_only_overdue(other.endpoint)
-            });
-            check_other_servers(&others)?;
+            // Before it responds, the daemon gives the overdue servers their weights back.
+            self.daemon.status()?;
+            check_other_servers(&read_entries(&(&persistent_entries(&self.table) - &self.entries))?)?;
         }
         if self.may_loop {
             check_no_flows(&self.entries)?;

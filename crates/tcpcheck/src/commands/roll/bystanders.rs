@@ -30,6 +30,9 @@ pub(super) fn warn_of_moved_clients(daemon: &Client, plan: &[(Drained, RollState
 }
 
 fn idle_sticky_servers(daemon: &Client) -> Result<BTreeSet<Endpoint>> {
+    // Before it responds, the daemon gives the overdue servers their weights back.
+    let status = daemon.status()?;
+
     let mut idle = TableEntries::new();
     for (key, entry) in ipvs::Client::open()?.read()?.services {
         for (endpoint, server) in entry.servers {
@@ -39,9 +42,9 @@ fn idle_sticky_servers(daemon: &Client) -> Result<BTreeSet<Endpoint>> {
         }
     }
 
-    let (status, mut servers) = (daemon.status()?, BTreeSet::new());
+    let mut servers = BTreeSet::new();
     for (_, server) in read_entries(&idle)? {
-        if server.persistent > 0 && !status.is_only_overdue(server.endpoint) {
+        if server.persistent > 0 {
             servers.insert(server.endpoint);
         }
     }

@@ -50,6 +50,8 @@ pub(in crate::monitor) struct StickyPolicy {
     keeps_bound_clients: bool,
     /// True if `--reset-after` needs the sysctl. It must not move the clients of a server that is not down.
     spares_suspects: bool,
+    /// True if a roll or an evacuation may turn the sysctl on at any time. It is read only while a server is overdue.
+    has_roll: bool,
 }
 
 /// Returns true if the evidence that a real server is down outweighs the cost of moving its clients. Weak evidence
@@ -61,13 +63,14 @@ pub(super) fn may_divert(
     weight: u64,
     sticky: StickyPolicy,
 ) -> bool {
-    let Some((_, evidence)) = suspicion(service, rs, checks) else { return false };
+    let Some((reason, evidence)) = suspicion(service, rs, checks) else { return false };
     // A manual edit may have changed the scheduler or the persistence, on which the cost depends.
     if weight == 0 || !service.edits().services.is_empty() {
         return false;
     }
     let vs = service.config();
-    if vs.persistence.is_some() && sticky.spares_suspects {
+    let is_spared = sticky.spares_suspects || sticky.has_roll && matches!(reason, Reason::Overdue(_));
+    if vs.persistence.is_some() && is_spared {
         return false;
     }
 
@@ -169,6 +172,11 @@ impl Monitor {
     /// Records whether the suspects of persistent services must keep their weights.
     pub(crate) fn spare_sticky_suspects(&mut self, spares: bool) {
         self.set_sticky_policy(StickyPolicy { spares_suspects: spares, ..self.sticky_policy });
+    }
+
+    /// Records whether a roll or an evacuation is running on this host.
+    pub(crate) fn set_has_roll(&mut self, has_roll: bool) {
+        self.set_sticky_policy(StickyPolicy { has_roll, ..self.sticky_policy });
     }
 
     fn set_sticky_policy(&mut self, policy: StickyPolicy) {
