@@ -151,7 +151,7 @@ fn edit_is_shown_although_an_overridden_line_has_its_text() {
     host.write(RULES_FILE, &(cluster.files.rules() + &overridden));
     host.ok(&format!("ipvsctl {MAINTENANCE}"));
 
-    edit_with(host, r#"cp "$1" /run/shown"#, "", "refused");
+    edit_with(host, r#"cp "$1" /run/shown"#, "", "unchanged");
 
     assert!(host.read("/run/shown").ends_with(&format!("#unsaved: {MAINTENANCE}\n")));
 }
