@@ -25,7 +25,11 @@ pub(super) fn commands(rules: &[Rule], present: &Ruleset) -> Option<Vec<String>>
 
             lines.push(group.comment().to_owned());
             lines.extend(fill_chain(base, chain_name(group), &members));
-            lines.push(add_jump(group.position(present, base), chain_name(group)));
+            let position = group.position(present, base);
+            if group == Group::Services {
+                lines.extend(move_jumps(present, position, chain_name(group)));
+            }
+            lines.push(add_jump(position, chain_name(group)));
         }
     }
     Some(lines)
@@ -60,13 +64,46 @@ fn fill_chain(base: &Chain, name: &str, rules: &[&Rule]) -> Vec<String> {
     lines
 }
 
-fn add_jump(Position { chain, index }: Position<'_>, target: &str) -> String {
-    let name = format!("{} {} {}", chain.family, word(&chain.table), word(&chain.name));
-    let next_handle = chain.rules.get(index).and_then(|rule| rule.rsplit_once("# handle "));
-    let command = match next_handle {
-        _ if index == 0 => format!("insert rule {name}"),
-        Some((_, handle)) => format!("insert rule {name} position {}", word(handle)),
-        None => format!("add rule {name}"),
-    };
-    format!("nft list chain {name} | grep 'jump {target}' >/dev/null ||\n  nft {command} jump {target}")
+fn add_jump(position: Position<'_>, target: &str) -> String {
+    format!(
+        "nft list chain {} | grep 'jump {target}' >/dev/null ||\n  nft {}",
+        full_name(position.chain),
+        insert_jump(position, target)
+    )
+}
+
+/// Returns the commands that move the jump of an earlier run to `position`, behind the denials that were added since.
+fn move_jumps(present: &Ruleset, position: Position<'_>, target: &str) -> Vec<String> {
+    let mut lines = Vec::new();
+    let table = (&position.chain.family, &position.chain.table);
+    for chain in present.chains().iter().filter(|chain| (&chain.family, &chain.table) == table) {
+        for (index, rule) in chain.rules.iter().enumerate() {
+            let Some(handle) = rule.strip_prefix(&format!("jump {target} # handle ")) else { continue };
+            if chain == position.chain && index + 1 == position.index {
+                continue;
+            }
+
+            let (name, insert) = (full_name(chain), insert_jump(position, target));
+            lines.push(format!(
+                "nft -a list chain {name} | grep {} >/dev/null &&\n  nft {insert} \\; delete rule {name} handle {}",
+                word(&format!("{rule}$")),
+                word(handle)
+            ));
+        }
+    }
+    lines
+}
+
+/// Returns the arguments of nft that put a jump at a position.
+fn insert_jump(Position { chain, index }: Position<'_>, target: &str) -> String {
+    let name = full_name(chain);
+    match chain.rules.get(index).and_then(|rule| rule.rsplit_once("# handle ")) {
+        _ if index == 0 => format!("insert rule {name} jump {target}"),
+        Some((_, handle)) => format!("insert rule {name} position {} jump {target}", word(handle)),
+        None => format!("add rule {name} jump {target}"),
+    }
+}
+
+fn full_name(chain: &Chain) -> String {
+    format!("{} {} {}", chain.family, word(&chain.table), word(&chain.name))
 }
