@@ -4,7 +4,7 @@
 
 pub use crate::ipvs::expiry::parse_for_sync;
 #[cfg(feature = "sys")]
-pub use crate::runtime::firewall::access::{allow_list_rule, remaining_drop};
+pub use crate::runtime::firewall::access::{AllowList, allow_list, remaining_drop};
 #[cfg(feature = "sys")]
 pub use crate::runtime::firewall::fixes::{UfwLine, iptables_program};
 #[cfg(feature = "sys")]

@@ -70,6 +70,11 @@ fn printed_commands_keep_an_allow_list() {
 
     for (rules, has_warning) in [
         ("ip saddr 10.0.0.8 tcp dport 80 accept; }", true),
+        (
+            "ip saddr . tcp dport @admins accept; ip saddr 10.0.0.9 drop; }; \
+             set admins { type ipv4_addr . inet_service; elements = { 10.0.0.7 . 22, 10.0.0.7 . 9100 }; }",
+            false,
+        ),
         ("jump gate; }; chain gate { ip saddr 10.0.0.8 return; drop; }", false),
     ] {
         let input = "chain input { type filter hook input priority 0; policy drop";
@@ -82,4 +87,33 @@ fn printed_commands_keep_an_allow_list() {
         wait(20 * SECONDS, request, || allowed.run(request).status == 0);
         assert_ne!(denied.run(request).status, 0, "{rules}");
     }
+}
+
+#[test]
+fn repeated_commands_follow_a_denial_that_was_added_since() {
+    if lab::lacks_firewall() {
+        return;
+    }
+    let lab = Lab::new();
+    let [director, allowed, denied] = [1, 8, 9].map(|last| dual_stack_host(&lab, last));
+    director.ok("ip address add 10.0.0.100/32 dev ens192");
+    director.write("/run/rules", "-A -t 10.0.0.100:80 -s rr\n-a -t 10.0.0.100:80 -r 10.0.0.11:80 -g\n");
+    let _program = director.serve("lab app director 80");
+
+    let open =
+        "lvs-doctor firewall nftables 10.0.0.1 10.0.0.2 -f /run/rules >/run/open; sh /run/open; sh /run/open";
+    director.ok(&[
+        "nft",
+        "table inet filter { chain input { type filter hook input priority 0; policy drop; }; }",
+    ]);
+    director.ok(&[
+        "sh",
+        "-ec",
+        &format!("{open}; nft add rule inet filter input ip saddr 10.0.0.9 drop; {open}"),
+    ]);
+
+    let request = "lab get 10.0.0.100:80 tcp";
+    wait(20 * SECONDS, request, || allowed.run(request).status == 0);
+    assert_ne!(denied.run(request).status, 0);
+    assert_eq!(director.ok("nft list ruleset").matches("jump lvs_services").count(), 1);
 }

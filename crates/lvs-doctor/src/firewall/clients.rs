@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use lvs_core::addr::{Family, Prefix};
-use lvs_core::internal::{Position, allow_list_rule, remaining_drop};
+use lvs_core::addr::Family;
+use lvs_core::internal::{AllowList, Position, allow_list, remaining_drop};
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
 use lvs_core::runtime::firewall::{Field, Inbound, Ruleset};
 
 use super::ports::{self, Ports};
 use super::rules::Group;
 use super::site::Site;
-use super::traffic::{Message, Traffic};
+use super::traffic::Traffic;
 use super::{Tool, iptables, manager, nftables};
 
 /// Marks the services that must not be opened. Returns a warning for each service that not all clients will reach.
@@ -26,11 +26,9 @@ pub(super) fn restrict(tool: Tool, site: &Site, traffic: &mut Traffic, present: 
 
     let mut warnings = Vec::new();
     for service in &mut traffic.services {
-        let samples = samples(service.key, site, &traffic.messages, present);
-        let allow_list = samples.iter().find_map(|sample| {
-            opened_on.iter().find_map(|interface| allow_list_rule(present, &sample.packet(*interface)))
-        });
-        service.is_restricted = is_inactive || allow_list.is_some();
+        let allow_list = strictest_allow_list(service.key, site, &opened_on, present);
+        service.is_restricted =
+            is_inactive || allow_list.as_ref().is_some_and(|list| list.bypassed_by.is_none());
 
         let name = match service.key {
             ServiceKey::Addr { protocol, vip } => format!("{protocol} {vip}"),
@@ -40,13 +38,44 @@ pub(super) fn restrict(tool: Tool, site: &Site, traffic: &mut Traffic, present: 
             warnings.push(format!(
                 "{name} was not opened, because the rules of {tool} are not loaded; enable it, and print these commands again"
             ));
-        } else if let Some(rule) = allow_list {
-            warnings.push(format!("{name} was not opened, because a rule admits only some clients: {rule}"));
+        } else if let Some(AllowList { rule, bypassed_by }) = allow_list {
+            warnings.push(match bypassed_by {
+                None => format!("{name} was not opened, because a rule admits only some clients: {rule}"),
+                Some(open) => format!(
+                    "{name} is open to all clients, in spite of '{rule}'; to limit it, delete '{open}'"
+                ),
+            });
         } else if let Some(rule) = blocking_rule(service.key, site, &places, present) {
             warnings.push(format!("{name} stays closed, because a rule still drops its clients: {rule}"));
         }
     }
     warnings
+}
+
+/// Returns an allow list for any port of a service, preferably one that is not bypassed.
+fn strictest_allow_list(
+    key: ServiceKey,
+    site: &Site,
+    interfaces: &[Option<&str>],
+    present: &Ruleset,
+) -> Option<AllowList> {
+    let mut lists = Vec::new();
+    for sample in samples(key, site, present) {
+        for interface in interfaces {
+            lists.extend(allow_list(present, &sample.packet(*interface)));
+        }
+    }
+
+    let mut list = lists.into_iter().min_by_key(|list| list.bypassed_by.is_some())?;
+    if let ServiceKey::Mark { mark, .. } = key {
+        // A packet's mark is not modelled, so look for the rule of an earlier run as iptables and nft list it.
+        let forms = [format!("--mark {mark:#x} -j ACCEPT"), format!("meta mark {mark:#010x} accept")];
+        let earlier = present
+            .rules()
+            .find(|rule| forms.iter().any(|form| rule.text.contains(form)) && !rule.tests(Field::State));
+        list.bypassed_by = earlier.map(|rule| rule.text.clone()).or(list.bypassed_by);
+    }
+    Some(list)
 }
 
 /// One port of a service.
@@ -63,13 +92,8 @@ impl Sample {
     }
 }
 
-/// Returns the first port of each range of a service, and those that a rule names, except for the connection sync's.
-fn samples(
-    key: ServiceKey,
-    site: &Site,
-    messages: &BTreeSet<(Message, Prefix)>,
-    present: &Ruleset,
-) -> Vec<Sample> {
+/// Returns the first port of each range of a service, and those that a rule names.
+fn samples(key: ServiceKey, site: &Site, present: &Ruleset) -> Vec<Sample> {
     let mut ranges = ports::of(key, site, present);
     if ranges.is_empty() {
         // The mark may be set for any port.
@@ -78,17 +102,16 @@ fn samples(
         }
     }
 
-    let mut named: BTreeSet<_> = present.rules().flat_map(|rule| rule.numbers(Field::Port)).collect();
-    for (message, _) in messages {
-        if let Message::Sync { port, .. } = message {
-            named.remove(port);
-        }
-    }
-
     let mut samples = Vec::new();
-    for Ports { vip, protocol, first, last } in ranges {
-        let others = named.range(first..=last).copied().filter(|port| *port != first);
-        samples.extend([first].into_iter().chain(others).map(|port| Sample { vip, protocol, port }));
+    for range @ Ports { vip, protocol, first, last } in ranges {
+        let mut ports = BTreeSet::from([first]);
+        for rule in present.rules() {
+            // A service on all ports includes those of the director itself, such as ssh. Their rules do not name the VIP.
+            if range != Ports::all(vip, protocol) || rule.addresses(Field::Destination).contains(&vip) {
+                ports.extend(rule.numbers(Field::Port));
+            }
+        }
+        samples.extend(ports.range(first..=last).map(|&port| Sample { vip, protocol, port }));
     }
     samples
 }

@@ -111,6 +111,14 @@ fn inet_table(name: &str, input: &str, chains: &str) -> Ruleset {
     Ruleset::from_nft(&format!("table inet {name} {{; {input}; {chains}; }}").replace("; ", "\n"))
 }
 
+/// Returns the sets `ports` and `pairs`, which both have port 22 and `port`.
+fn port_sets(port: u16) -> String {
+    format!(
+        "set ports {{; type inet_service; elements = {{ 22,; {port} }}; }}; \
+         set pairs {{; typeof ip saddr . tcp dport; elements = {{ 10.0.0.8 . 22,; 10.0.0.8 . {port} }}; }}"
+    )
+}
+
 fn filter_table(rules: &str) -> Ruleset {
     Ruleset::from_saved("ip", &format!("*filter\n:INPUT DROP\n-A {}\n", rules.replace("; ", "\n-A ")))
 }
@@ -120,7 +128,7 @@ fn outcome(tool: Tool, present: &Ruleset) -> (bool, String) {
     let script = printed(tool, &(instance("eth0", "10.0.0.100", "") + WEB), DIRECTORS, present).unwrap();
     assert!(script.to_lowercase().contains("invalid"), "{script}");
     let openings = ["--dport 80 -j ACCEPT", "dport 80 accept", "port=80 protocol=tcp accept"];
-    let (warnings, commands): (Vec<_>, Vec<_>) = script.lines().partition(|line| line.ends_with(">&2"));
+    let (warnings, commands): (Vec<_>, Vec<_>) = script.lines().partition(|line| line.starts_with("printf"));
     (openings.iter().any(|text| commands.concat().contains(text)), warnings.concat())
 }
 
@@ -140,7 +148,8 @@ fn service_with_an_allow_list_is_not_opened() {
         ),
         (Tool::Ufw, filter_table(&format!("{ufw} -s 10.0.0.8 -p tcp --dport 80 -j ACCEPT"))),
         (Tool::Nftables, inet_table("filter", "ip saddr @staff tcp dport { 22, 80 } accept", "")),
-        (Tool::Nftables, inet_table("filter", "ip saddr . tcp dport @allowed accept", "")),
+        (Tool::Nftables, inet_table("filter", "ip saddr . tcp dport @pairs accept", &port_sets(80))),
+        (Tool::Nftables, inet_table("filter", "ip saddr @staff tcp dport @ports accept", &port_sets(80))),
         (Tool::Firewalld, inet_table("firewalld", "ip saddr 10.0.0.8 goto work", zone)),
     ] {
         let (is_opened, warning) = outcome(tool, &present);
@@ -159,9 +168,40 @@ fn rules_for_other_traffic_or_all_clients_cause_no_warning() {
     ] {
         assert_eq!(outcome(Tool::Iptables, &filter_table(rules)), (true, String::new()), "{rules}");
     }
+    for rule in [
+        "ip saddr @staff tcp dport @ports accept",
+        "ip saddr . tcp dport @pairs accept",
+        "tcp dport . ip saddr { 22 . 10.0.0.8 } accept # handle 80",
+    ] {
+        let present = inet_table("filter", rule, &port_sets(9100));
+        assert_eq!(outcome(Tool::Nftables, &present), (true, String::new()), "{rule}");
+    }
     let zone = "chain public_allow {; ip daddr 10.0.0.100 tcp dport 80 accept; }";
     let opened_before = inet_table("firewalld", "iifname \"eth0\" goto public_allow", zone);
     assert_eq!(outcome(Tool::Firewalld, &opened_before), (true, String::new()));
+}
+
+#[test]
+fn allow_list_that_an_earlier_run_bypasses_is_reported() {
+    let earlier = "-d 10.0.0.100 -p tcp --dport 80 -j ACCEPT";
+    let present = filter_table(&format!("INPUT {earlier}; INPUT -s 10.0.0.8 -p tcp --dport 80 -j ACCEPT"));
+    let (is_opened, warning) = outcome(Tool::Iptables, &present);
+    assert!(is_opened && warning.contains("is open to all") && warning.contains(earlier), "{warning}");
+}
+
+#[test]
+fn mark_for_all_ports_is_limited_only_by_rules_for_its_vip() {
+    let site = instance("eth0", "10.0.0.100", "") + &WEB.replace("10.0.0.100 80", "fwmark 7");
+    let for_vip = "INPUT -s 10.0.0.8 -d 10.0.0.100 -p tcp --dport 80 -j ACCEPT";
+    for (rules, warning) in [
+        ("INPUT -s 10.0.0.8 -p tcp --dport 22 -j ACCEPT", None),
+        (for_vip, Some("was not opened")),
+        (&format!("{for_vip}; INPUT -m mark --mark 0x7 -j ACCEPT"), Some("is open to all")),
+    ] {
+        let script = printed(Tool::Iptables, &site, DIRECTORS, &filter_table(rules)).unwrap();
+        let said = ["was not opened", "is open to all"].into_iter().find(|text| script.contains(text));
+        assert_eq!(said, warning, "{script}");
+    }
 }
 
 #[test]

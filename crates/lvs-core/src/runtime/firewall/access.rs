@@ -3,7 +3,7 @@
 use super::placement::Position;
 use super::rule::Match;
 use super::verdict::MAX_JUMP_DEPTH;
-use super::{Action, Chain, Field, Inbound, Rule, Ruleset};
+use super::{Action, Chain, Field, Inbound, Rule, Ruleset, port_sets};
 
 /// The test for the first packet of a TCP connection, as iptables and the versions of nft list it.
 const SYN_TESTS: [&str; 5] = [
@@ -14,28 +14,47 @@ const SYN_TESTS: [&str; 5] = [
     "flags 0x2 ",
 ];
 
-/// Returns a rule that opens the packet's port or address to some clients, unless another one opens it to all.
-pub fn allow_list_rule(rules: &Ruleset, packet: &Inbound<'_>) -> Option<String> {
-    let rules = rules.with_parsed_rules(|chain| rules_for_syn(chain, &chain.rules));
+/// A rule that opens a port or an address to some clients.
+#[derive(Clone, Debug)]
+pub struct AllowList {
+    /// The table and the rule.
+    pub rule: String,
+    /// A rule of the same table that opens the port of this address to all clients.
+    pub bypassed_by: Option<String>,
+}
+
+/// Returns a rule that opens the packet's port or address to some clients. One that is not bypassed takes precedence.
+///
+/// It does not count if another rule opens the port on all addresses, because the administrator has then opened the service.
+pub fn allow_list(rules: &Ruleset, packet: &Inbound<'_>) -> Option<AllowList> {
+    let rules = rules.with_parsed_rules(|chain| rules_for_syn(rules, chain, &chain.rules, packet));
+    let mut bypassed = None;
     for base in rules.chains() {
         if base.hook.as_deref() != Some("input") || !packet.is_seen_by(base) {
             continue;
         }
 
-        let mut search = Search { rules: &rules, packet, for_some: None, is_open_to_all: false };
+        let mut search = Search { rules: &rules, packet, for_some: None, for_all: None };
         search.visit(base, Route { is_certain: true, ..Route::default() });
-        if let Some(rule) = search.for_some.filter(|_| !search.is_open_to_all) {
-            return Some(format!("{} {}: {}", base.family, base.table, rule.text));
+        let Some(for_some) = search.for_some else { continue };
+        let rule = format!("{} {}: {}", base.family, base.table, for_some.text);
+        match search.for_all {
+            None => return Some(AllowList { rule, bypassed_by: None }),
+            Some(for_all) if for_all.tests(Field::Destination) => {
+                bypassed = Some(AllowList { rule, bypassed_by: Some(for_all.text.clone()) });
+            }
+            Some(_) => {}
         }
     }
-    None
+    bypassed
 }
 
 /// Returns the rule that drops the packet of a client that no rule names, although it is accepted at each of `places`.
 pub fn remaining_drop(rules: &Ruleset, places: &[Position<'_>], packet: &Inbound<'_>) -> Option<String> {
     let opened = rules.with_parsed_rules(|chain| {
         let place = places.iter().find(|place| place.chain == chain);
-        let mut kept = rules_for_syn(chain, &chain.rules[..place.map_or(chain.rules.len(), |at| at.index)]);
+        let lines = &chain.rules[..place.map_or(chain.rules.len(), |at| at.index)];
+        let mut kept = rules_for_syn(rules, chain, lines, packet);
         // A client that returns from a chain goes on to the new rule.
         kept.retain(|rule| packet.matches(rule) == Some(true) || rule.action == Action::Return);
         if place.is_some() {
@@ -46,12 +65,20 @@ pub fn remaining_drop(rules: &Ruleset, places: &[Position<'_>], packet: &Inbound
     opened.drops(packet).into_iter().next().map(|drop| drop.rule)
 }
 
-/// Parses some lines of a chain without their tests for a SYN, which a new connection passes.
-fn rules_for_syn(chain: &Chain, lines: &[String]) -> Vec<Rule> {
+/// Parses some lines of a chain for the first packet of a connection: without their tests for a SYN, and with their sets of ports.
+fn rules_for_syn(all: &Ruleset, chain: &Chain, lines: &[String], packet: &Inbound<'_>) -> Vec<Rule> {
     let mut rules = Vec::new();
     for line in lines {
-        let test = SYN_TESTS.iter().find(|test| line.contains(*test) && !line.contains("! --tcp-flags"));
-        let text = test.map_or_else(|| line.clone(), |test| line.replace(test, ""));
+        let mut text = port_sets::expand(&all.port_sets, chain, line);
+        if packet.port.is_some_and(|port| port_sets::concatenation_lacks_port(&text, port)) {
+            continue;
+        }
+
+        if let Some(test) =
+            SYN_TESTS.iter().find(|test| line.contains(*test) && !line.contains("! --tcp-flags"))
+        {
+            text = text.replace(test, "");
+        }
         rules.extend(chain.parse(&text).into_iter().map(|rule| Rule { text: line.clone(), ..rule }));
     }
     rules
@@ -97,7 +124,7 @@ struct Search<'a> {
     rules: &'a Ruleset,
     packet: &'a Inbound<'a>,
     for_some: Option<&'a Rule>,
-    is_open_to_all: bool,
+    for_all: Option<&'a Rule>,
 }
 
 impl<'a> Search<'a> {
@@ -110,11 +137,14 @@ impl<'a> Search<'a> {
             let is_final = match &rule.action {
                 Action::Accept | Action::Unknown => {
                     let accepts = rule.action == Action::Accept;
-                    self.is_open_to_all |= route.names_service && route.is_certain && accepts;
+                    if route.names_service && route.is_certain && accepts {
+                        self.for_all.get_or_insert(rule);
+                    }
                     if route.names_service && route.selects_clients {
                         self.for_some.get_or_insert(rule);
                     }
-                    accepts
+                    // An allow list may follow the rule that bypasses it.
+                    accepts && !route.names_service
                 }
                 Action::Drop => true,
                 Action::Return if always_matches => return false,

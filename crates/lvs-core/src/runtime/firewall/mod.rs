@@ -7,6 +7,7 @@ mod listing;
 mod nft;
 mod packet;
 pub(crate) mod placement;
+mod port_sets;
 mod rule;
 mod ruleset;
 mod values;

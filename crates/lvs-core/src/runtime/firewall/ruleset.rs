@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::listing::LEGACY_MARKER;
+use super::port_sets::{self, PortSet};
 use super::{Rule, Rulesets, iptables, nft};
 use crate::addr::Family;
 
@@ -86,19 +87,21 @@ impl Chain {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ruleset {
     chains: Vec<Chain>,
+    pub(super) port_sets: Vec<PortSet>,
 }
 
 impl Ruleset {
     /// Parses all listings of a host.
     pub fn parse(listings: &Rulesets) -> Self {
-        let saved = listings
-            .saved
-            .iter()
-            .map(|(family, text)| Self::from_saved(if *family == Family::Inet { "ip" } else { "ip6" }, text));
-        let parts = (listings.nft.iter().map(|text| Self::from_nft(text)))
-            .chain(saved)
-            .chain(listings.arptables.iter().map(|text| Self::from_saved("arp", text)));
-        Self { chains: parts.flat_map(|part| part.chains).collect() }
+        let mut rules = listings.nft.as_deref().map(Self::from_nft).unwrap_or_default();
+        for (family, text) in &listings.saved {
+            let family = if *family == Family::Inet { "ip" } else { "ip6" };
+            rules.chains.extend(Self::from_saved(family, text).chains);
+        }
+        if let Some(text) = &listings.arptables {
+            rules.chains.extend(Self::from_saved("arp", text).chains);
+        }
+        rules
     }
 
     /// Parses the output of `nft list ruleset`.
@@ -133,7 +136,7 @@ impl Ruleset {
                 |brace| line.split('"').step_by(2).map(|part| part.matches(brace).count()).sum::<usize>();
             depth = (depth + count('{')).saturating_sub(count('}'));
         }
-        Self { chains }
+        Self { chains, port_sets: port_sets::parse(text) }
     }
 
     /// Parses the output of `iptables-save` or one of its relatives. `family` is `ip`, `ip6` or `arp`.
@@ -162,7 +165,7 @@ impl Ruleset {
                 None => chain.push(line),
             }
         }
-        Self { chains: chains.into_values().collect() }
+        Self { chains: chains.into_values().collect(), port_sets: Vec::new() }
     }
 
     /// Returns the parsed rules of all chains.
@@ -181,13 +184,8 @@ impl Ruleset {
 
     /// Returns a copy in which each chain is evaluated with other rules.
     pub(super) fn with_parsed_rules(&self, rules_of: impl Fn(&Chain) -> Vec<Rule>) -> Self {
-        Self {
-            chains: self
-                .chains
-                .iter()
-                .map(|chain| Chain { parsed: rules_of(chain), ..chain.clone() })
-                .collect(),
-        }
+        let chains = self.chains.iter().map(|chain| Chain { parsed: rules_of(chain), ..chain.clone() });
+        Self { chains: chains.collect(), port_sets: Vec::new() }
     }
 
     /// Returns all chains.
