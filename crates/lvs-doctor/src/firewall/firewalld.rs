@@ -18,20 +18,19 @@ use super::traffic::{Message, Traffic};
 const ADD_FUNCTION: &str = r#"# A stored rule that cannot be loaded would close all ports at the next boot, so each is loaded first.
 add() { firewall-cmd -q "$@"; firewall-cmd -q --permanent "$@"; }"#;
 const FIND_ZONE: &str = r#"  zone=$(firewall-cmd --get-zone-of-interface="$interface" 2>/dev/null) || zone=$(firewall-cmd --get-default-zone)"#;
+/// A zone that lists a client as its source takes precedence over the zone of the interface.
+const WARN_OF_SOURCE_ZONES: &str = r#"for zone in $(firewall-cmd --get-active-zones | awk '/^[^ ]/ { zone = $1 } /sources:/ { print zone }'); do
+  case $zone in block|drop|trusted) continue;; esac
+  echo "warning: the sources of zone $zone reach only the ports of that zone; add the services to it if they need them" >&2
+done"#;
 
 pub(super) fn commands(site: &Site, traffic: &Traffic, present: &Ruleset) -> Vec<String> {
     let mut lines = vec![ADD_FUNCTION.to_owned()];
+    if !traffic.messages.is_empty() {
+        lines.extend(admit_directors(traffic));
+    }
+
     let (mut accepted, mut untracked) = (BTreeSet::new(), BTreeSet::new());
-
-    for (message, source) in &traffic.messages {
-        let conditions = format!("source address={source} {}", of_message(*message));
-        accepted.insert(firewalld_accept(Family::of(source.addr), &conditions));
-    }
-
-    if !accepted.is_empty() {
-        lines.extend(in_active_zones(&accepted));
-    }
-
     for service in &traffic.services {
         // A rich rule cannot test a mark.
         let all_ports = ports::of(service.key, site, present);
@@ -59,7 +58,12 @@ pub(super) fn commands(site: &Site, traffic: &Traffic, present: &Ruleset) -> Vec
         }
     }
 
-    lines.extend(in_zones(&site.interfaces(), &accepted));
+    if !accepted.is_empty() {
+        lines.extend(in_zones(&site.interfaces(), &accepted));
+    }
+    if traffic.services.iter().any(|service| !service.is_restricted) {
+        lines.push(WARN_OF_SOURCE_ZONES.to_owned());
+    }
     if !untracked.is_empty() {
         lines.push(
             "# Connection tracking would consider the clients' FIN, RST and ICMP packets invalid.".to_owned(),
@@ -70,20 +74,25 @@ pub(super) fn commands(site: &Site, traffic: &Traffic, present: &Ruleset) -> Vec
 }
 
 /// Returns the commands that add the directors' rules to each zone in use, because a zone may list a director as its source.
-fn in_active_zones(rules: &BTreeSet<String>) -> Vec<String> {
+fn admit_directors(traffic: &Traffic) -> Vec<String> {
     let mut lines = vec![
         "# The directors' packets, in whichever zone their addresses select.".to_owned(),
-        "for zone in $(firewall-cmd --get-active-zones | grep -o '^[^ ]*'); do".to_owned(),
+        "for zone in $({ firewall-cmd --get-default-zone; firewall-cmd --get-active-zones; } | grep -o '^[^ ]*' | sort -u); do".to_owned(),
     ];
-    lines.extend(rules.iter().map(|option| format!("  add --zone=\"$zone\" {option}")));
+    for (message, source) in &traffic.messages {
+        let conditions = format!("source address={source} {}", of_message(*message));
+        lines.push(format!(
+            "  add --zone=\"$zone\" {}",
+            firewalld_accept(Family::of(source.addr), &conditions)
+        ));
+    }
     lines.push("done".to_owned());
     lines
 }
 
 /// Returns the commands that add rules to the zone of each interface, or to the default zone if no interface is known.
 fn in_zones(interfaces: &BTreeSet<&str>, rules: &BTreeSet<String>) -> Vec<String> {
-    let mut lines =
-        vec!["# The directors' packets, and the services for all sources that you do not deny.".to_owned()];
+    let mut lines = vec!["# The services, for all sources that you do not deny.".to_owned()];
     if interfaces.is_empty() {
         lines.extend(rules.iter().map(|option| format!("add {option}")));
         return lines;
