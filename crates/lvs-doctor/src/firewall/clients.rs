@@ -42,7 +42,8 @@ pub(super) fn restrict(tool: Tool, site: &Site, traffic: &mut Traffic, present: 
             warnings.push(match bypassed_by {
                 None => format!("{name} was not opened, because a rule admits only some clients: {rule}"),
                 Some(open) => format!(
-                    "{name} is open to all clients, in spite of '{rule}'; to limit it, delete '{open}'"
+                    "{name} is open to all clients, in spite of '{rule}'; to limit it, {}",
+                    how_to_delete(tool, &open)
                 ),
             });
         } else if let Some(rule) = blocking_rule(service.key, site, &places, present) {
@@ -50,6 +51,21 @@ pub(super) fn restrict(tool: Tool, site: &Site, traffic: &mut Traffic, present: 
         }
     }
     warnings
+}
+
+/// Says how to delete the rule that opens a service. `listed` can be in nft's syntax whichever tool has added it.
+fn how_to_delete(tool: Tool, listed: &str) -> String {
+    match tool {
+        Tool::Firewalld => {
+            "remove its rich rule with 'firewall-cmd --remove-rich-rule', and again with --permanent"
+                .to_owned()
+        }
+        Tool::Ufw => {
+            "delete its line in /etc/ufw/after.rules or after6.rules, and run 'ufw reload'".to_owned()
+        }
+        Tool::Nftables => format!("delete '{listed}'"),
+        Tool::Iptables => format!("find '{listed}' with 'iptables -S' or 'ip6tables -S', and delete it"),
+    }
 }
 
 /// Returns an allow list for any port of a service, preferably one that is not bypassed.

@@ -187,6 +187,12 @@ fn allow_list_that_an_earlier_run_bypasses_is_reported() {
     let present = filter_table(&format!("INPUT {earlier}; INPUT -s 10.0.0.8 -p tcp --dport 80 -j ACCEPT"));
     let (is_opened, warning) = outcome(Tool::Iptables, &present);
     assert!(is_opened && warning.contains("is open to all") && warning.contains(earlier), "{warning}");
+
+    // ufw would load the rule again from its file.
+    let ufw = "INPUT -j ufw-before-input; ufw-before-input";
+    let present = filter_table(&format!("{ufw} -s 10.0.0.8 -p tcp --dport 80 -j ACCEPT; INPUT {earlier}"));
+    let warning = outcome(Tool::Ufw, &present).1;
+    assert!(warning.contains("/etc/ufw/after.rules"), "{warning}");
 }
 
 #[test]
