@@ -47,7 +47,7 @@ impl Scenario {
             Self::PagesFail => fault(&mut site, 4, Condition::HealthPageFails, USUAL_LOAD, 30),
             Self::PagesSlow => fault(&mut site, 4, Condition::HealthPageSlow, USUAL_LOAD, 30),
             Self::PageErratic | Self::AgentErratic => {
-                fault(&mut site, 1, Condition::HealthPageErratic(seed), 80, 40)
+                fault(&mut site, 1, Condition::HealthPageErratic(seed), 80, 40);
             }
             Self::OneCrashes => fault(&mut site, 1, Condition::Crashed, 75, 45),
             Self::ThreeCrash => fault(&mut site, 3, Condition::Crashed, 20, 30),
