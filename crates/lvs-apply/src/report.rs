@@ -176,10 +176,12 @@ impl Report {
         }
 
         let path = shell::word(file);
-        let (keep, drop) = if self.has_editable_rules {
-            ("lvs-apply --edit", format!("lvs-apply --rules {path} --yes"))
+        let keep = if self.has_editable_rules { "lvs-apply --edit" } else { "ipvsctl save" };
+        // --yes would also confirm the changes that have not been applied.
+        let drop = if self.has_editable_rules && self.changes.is_empty() {
+            format!("lvs-apply --rules {path} --yes")
         } else {
-            ("ipvsctl save", format!("ipvsctl apply --prune {path}"))
+            format!("ipvsctl apply --prune {path}")
         };
         section(&format!("The running table has unsaved edits, which {file} lacks:"), rules)
             + &format!("help: to keep them: {keep}\nhelp: to drop them: {drop}\n")

@@ -55,6 +55,14 @@ fn options_and_unsaved_edits_are_shown() {
     assert!(text.starts_with("Nothing has changed.\n") && text.contains("-r 10.0.0.2:80"), "{text}");
     host.ok(text.split_once("to drop them: ").expect("a command").1.trim());
     assert_eq!(host.ok("lvs-apply"), "Nothing has changed.\n");
+
+    // Dropping an edit applies no other change.
+    host.ok("ipvsctl -d -t 10.0.0.111:80 -r 10.0.0.2:80");
+    edit(host, OPTIONS_FILE, " --fail-open", "");
+    let text = host.ok("lvs-apply -n");
+    host.ok(text.split_once("to drop them: ").expect("a command").1.lines().next().expect("a line"));
+    wait(10 * SECONDS, "the saved table", || host.tcpcheck_status().unsaved_changes == Some(0));
+    assert_eq!(lvs_apply(host, "-n", "passed").changes(), ["--fail-open on to off"]);
 }
 
 #[test]
