@@ -132,8 +132,9 @@ pub(crate) fn test<'a>(
 /// Runs the tests that only candidates get. For files that were edited in place, the diagnosis finds these problems.
 fn test_before_installation(tested: &Tested<'_>, mode: Mode, report: &Report) -> Vec<Verdict> {
     let services = &tested.director.services;
-    let mut verdicts =
-        probes::test_firewall(&tested.director, tested.candidates.and_then(Candidates::changed_rules));
+    // A forced run installs the copy, and then deletes it.
+    let kept = tested.candidates.filter(|_| mode.dry_run || !mode.force);
+    let mut verdicts = probes::test_firewall(&tested.director, kept.and_then(Candidates::changed_rules));
     verdicts.extend(services.new_unused_checks.iter().map(unused_checks::verdict));
 
     if tested.protects_edits() && !services.dropped_edits.is_empty() {
