@@ -68,12 +68,20 @@ pub(super) fn edit(evidence: &Evidence, change: &str) -> String {
 /// Returns the fix that changes a service: `in_conf` in keepalived.conf, or `in_rules` in a saved table. It edits the file,
 /// because `ipvsctl -E` and `-e` reset every option that is not repeated.
 pub(super) fn edit_service(evidence: &Evidence, in_conf: &str, in_rules: &str) -> String {
-    let fix = edit(evidence, if evidence.config.is_table { in_rules } else { in_conf });
-    // After an edit in place, the reload would drop the unsaved changes.
-    if evidence.config.has_unsaved_changes && !has_edited_rules(evidence) && !edits_copies(evidence) {
-        return format!("{} && {fix}", save(&evidence.config.file));
+    let change = if evidence.config.is_table { in_rules } else { in_conf };
+    if !evidence.config.has_unsaved_changes {
+        return edit(evidence, change);
     }
-    fix
+
+    // The cause may be one of the unsaved changes.
+    if edits_copies(evidence) {
+        edit(evidence, &format!("keep the unsaved changes that it shows, and {change}"))
+    } else if has_edited_rules(evidence) {
+        edit(evidence, change)
+    } else {
+        // After an edit in place, the reload would drop them.
+        format!("{} && {}", save(&evidence.config.file), edit(evidence, change))
+    }
 }
 
 fn save(rules: &str) -> String {
@@ -97,7 +105,7 @@ pub(super) fn reconcile_rules(evidence: &Evidence) -> String {
 
     // A save would erase the file's comments, and keep a wrong or temporary change for good.
     if config.has_unsaved_changes && !config.has_no_saved_rules && edits_copies(evidence) {
-        format!("{EDIT_RULES}  # it shows the unsaved changes, to keep or to drop")
+        format!("{EDIT_RULES}  # keep the unsaved changes that it shows, or quit to learn how to drop them")
     } else if !has_edited_rules(evidence) {
         save(file)
     } else if evidence.config.has_unsaved_changes {

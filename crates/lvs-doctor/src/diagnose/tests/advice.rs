@@ -98,7 +98,10 @@ fn service_is_changed_without_losing_its_other_options_or_unsaved_changes() {
     evidence.config.has_unsaved_changes = true;
     let server = &mut evidence.ipvs.table.edit().services[0].servers[0];
     (server.upper_threshold, server.active_connections) = (1, 1);
-    assert_eq!(finding(&evidence, &Code::Overloaded).fix, "lvs-apply --edit  # raise -x");
+    assert_eq!(
+        finding(&evidence, &Code::Overloaded).fix,
+        "lvs-apply --edit  # keep the unsaved changes that it shows, and raise -x"
+    );
 
     evidence.config.vrrp_file = Some("/etc/vrrp.conf".to_owned());
     let fix = finding(&evidence, &Code::Overloaded).fix;

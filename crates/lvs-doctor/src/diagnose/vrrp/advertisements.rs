@@ -143,6 +143,7 @@ fn rejected(evidence: &Evidence, name: &str, counter: &str, found: &mut Problems
     let change = format!("make the directors agree on {setting}, or give another cluster its own VRID");
     let fix = match code {
         Code::PasswordMismatch => fixes::edit_password(evidence, &change),
+        Code::VridConflict => fixes::edit_vips(evidence, &change),
         _ => fixes::edit_vrrp(evidence, &change),
     };
     found.add(Warning, code, name, &cause, &fix);
