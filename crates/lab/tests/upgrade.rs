@@ -82,6 +82,9 @@ release!(v0_7_0: vrrpd_record_replays, tcpcheck_keeps_an_evacuation_and_undoes_r
 // Its other files are identical to those of the earlier releases.
 release!(v0_8_0: vrrpd_record_replays, tcpcheck_keeps_the_time_of_a_shared_drain);
 
+// Its other files are identical to those of the earlier releases.
+release!(v0_9_0: vrrpd_record_replays, tcpcheck_keeps_settings_names_and_a_borrowed_sysctl);
+
 /// Returns the command line for the run before the upgrade. It uses the released binary if `LVS_LAB_RELEASED` is set,
 /// which is how that release's files are recorded.
 fn pre_upgrade_command(line: &str) -> String {
@@ -431,4 +434,31 @@ fn running_table_is_restored_after_a_clear(release: &str) {
 
     let _watch = host.spawn(WATCH_RULES);
     wait(10 * SECONDS, "the unsaved edit", || director.table().contains(UNSAVED_EDIT));
+}
+
+fn tcpcheck_keeps_settings_names_and_a_borrowed_sysctl(release: &str) {
+    let director = Director::new(&RULES.replace("10.0.0.1:1001", "web:1001"));
+    let [server, _others @ ..] = [1001, 1002, 1009].map(|port| director.serve(port));
+    let host = &director.host;
+    let sysctl = || host.ok("sysctl -n net.ipv4.vs.expire_nodest_conn");
+    host.write("/etc/hosts", "10.0.0.1 web\n");
+    let options = "--timeout 10.0.0.100:80=9 --reset-after 0";
+    let watch = host.spawn(&pre_upgrade_command(&format!("{WATCH_RULES} {options}")));
+    watch.wait_for_line("watching", 5 * SECONDS);
+    host.ok(&pre_upgrade_command("ipvsctl -e -t 10.0.0.100:80 -r 10.0.0.1:1001 -m -w 5"));
+    server.kill();
+    wait(10 * SECONDS, "the borrowed sysctl", || sysctl() != "0\n");
+    watch.kill();
+    use_released_file(release, host, "rules-names.json", RUNNING_TABLE);
+    use_released_file(release, host, "tcpcheck-settings.json", "/run/lvs/tcpcheck-*.json");
+    use_released_file(release, host, "reset-marker", "/run/lvs/tcpcheck-*.reset");
+
+    let _server = director.serve(1001);
+    let explanation = host.ok("tcpcheck explain 10.0.0.1:1001");
+    assert!(explanation.contains("timeout 9s"), "{explanation}");
+
+    let _watch = host.spawn(WATCH_RULES);
+    wait(10 * SECONDS, "the unsaved weight and the restored sysctl", || {
+        director.table().contains("10.0.0.1:1001 -m -w 5") && sysctl() == "0\n"
+    });
 }

@@ -102,6 +102,13 @@ fn reports_of_candidates_are_compatible(release: &str) {
     compare(release, host, BOTH_CANDIDATES, "candidates-applied");
 }
 
+fn report_of_a_dry_run_is_compatible(release: &str) {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    cluster.files.with_health_page("/ready").write_to(host, CANDIDATES);
+    compare(release, host, &format!("-n {BOTH_CANDIDATES}"), "candidates-passed");
+}
+
 #[test]
 fn v0_5_0() {
     reports_are_compatible("v0_5_0");
@@ -124,6 +131,12 @@ fn v0_8_0() {
     reports_are_compatible("v0_8_0");
     strict_reports_are_compatible("v0_8_0");
     reports_of_candidates_are_compatible("v0_8_0");
+}
+
+// Its other reports are identical to those of 0.8.0.
+#[test]
+fn v0_9_0() {
+    report_of_a_dry_run_is_compatible("v0_9_0");
 }
 
 #[test]
