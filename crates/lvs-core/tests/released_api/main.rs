@@ -5,5 +5,5 @@
 
 #![allow(warnings, unsafe_code, clippy::all, reason = "generated code that is compiled but never run")]
 
-// Version 0.8.0, commit 6679e841. Its API includes that of every earlier release.
-include!("v0_8_0.rs");
+// Version 0.9.0. Its API equals that of commit 6679e841, and includes that of every earlier release.
+include!("v0_9_0.rs");
