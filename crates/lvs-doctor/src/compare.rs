@@ -84,7 +84,7 @@ fn adapt_to_rules(file: &str, edits_copies: bool, found: &mut Problems) {
                 "give vrrpd the same settings on each director, then run lvs-apply --strict".to_owned()
             }
             (ALIGN, Code::ServiceDiffers) => {
-                "on each director: lvs-apply --edit  # make them agree".to_owned()
+                "on each director: lvs-apply --edit both  # make them agree".to_owned()
             }
             (ALIGN, _) => {
                 "on each director: lvs-apply --edit options  # give vrrpd the same settings".to_owned()

@@ -104,7 +104,8 @@ pub(super) fn reconcile_rules(evidence: &Evidence) -> String {
     }
 
     // A save would erase the file's comments, and keep a wrong or temporary change for good.
-    if config.has_unsaved_changes && !config.has_no_saved_rules && edits_copies(evidence) {
+    let has_only_unsaved_changes = config.has_unsaved_changes && !has_edited_rules(evidence);
+    if has_only_unsaved_changes && !config.has_no_saved_rules && edits_copies(evidence) {
         format!("{EDIT_RULES}  # keep the unsaved changes that it shows, or quit to learn how to drop them")
     } else if !has_edited_rules(evidence) {
         save(file)

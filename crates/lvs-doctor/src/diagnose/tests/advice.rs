@@ -58,7 +58,7 @@ fn instance_beside_a_rules_file_is_edited_in_its_own_file() {
 fn changed_rules_file_is_reloaded_only_if_that_loses_nothing() {
     for (is_empty, has_unsaved_changes, command) in [
         (false, false, "lvs-apply --strict"),
-        (false, true, "lvs-apply --edit  #"),
+        (false, true, "ipvsctl diff /etc/lvs/rules"),
         (true, false, "ipvsctl save /etc/lvs/rules"),
         (true, true, "ipvsctl save /etc/lvs/rules"),
     ] {
