@@ -52,7 +52,7 @@ pub(crate) struct CheckOptions {
     /// With --rules: the retries, a second apart, before a server is down [default: 2]
     #[arg(long, value_name = "[SERVICE=]N", value_parser = retries)]
     pub(super) retries: Vec<Scoped<u32>>,
-    /// Check a real server at its own address (rip), or also verify that it accepts the VIP (vip)
+    /// Check a server at its own address (rip), or also at the VIP (vip)
     #[arg(long, value_enum, default_value_t = Via::Rip)]
     pub via: Via,
     /// With --rules: give a failed server weight 0 instead of removing it, so that it keeps its connections
