@@ -30,6 +30,7 @@ const WITHOUT_DAEMONS: &[&str] = &[
     "tcpcheck check",
     "tcpcheck explain 10.0.0.2",
     "vrrpd check",
+    "lvs-doctor firewall iptables 10.0.0.101 10.0.0.102",
     "vrrpd handover true",
     "ip address add 10.0.0.100/32 dev ens192; vrrpd flush --config /etc/keepalived/keepalived.conf",
     "rs-prep check 10.0.0.200",
