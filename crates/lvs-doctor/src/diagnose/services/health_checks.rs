@@ -203,7 +203,7 @@ fn failure_reason(evidence: &Evidence, server: &CheckedServer) -> String {
     if let Some(silent) = silent_vip(evidence, server) {
         return format!("{reason}; it responds at its own address, so {}", silent.cause("it"));
     }
-    match explain_answer(evidence, &server.address) {
+    match explain_answer(evidence, server) {
         Some(more) => format!("{reason}; {more}"),
         None => reason.to_owned(),
     }
@@ -221,14 +221,23 @@ pub(super) fn silent_vip(evidence: &Evidence, server: &CheckedServer) -> Option<
     silent.pop_first()
 }
 
+/// Returns another port of the server at `at` whose check has failed. Only the daemon knows the checks of its options.
+fn failed_port(server: &CheckedServer, at: Endpoint) -> Option<Endpoint> {
+    let failed = server.checks.iter().find(|check| check.reason.is_some())?;
+    let mut targets = failed.what.split(' ').filter_map(|word| word.parse::<Endpoint>().ok());
+    targets.find(|to| to.addr == at.addr && to.port != at.port)
+}
+
 /// Returns what a SYN for the port of a failed server adds to the check's own reason.
-fn explain_answer(evidence: &Evidence, server: &str) -> Option<String> {
-    let at @ Endpoint { addr, port } = server.parse().ok()?;
+fn explain_answer(evidence: &Evidence, server: &CheckedServer) -> Option<String> {
+    let at @ Endpoint { addr, port } = server.address.parse().ok()?;
     Some(match (evidence.probes.answers.get(&at)?, evidence.probes.sources.get(&addr)) {
-        (Answer::Accepted, _) => match other_target(&evidence.config, &Subject::of(at)) {
-            Some(to) => format!("port {port} accepts connections, but the check connects to {to}"),
-            None => format!("port {port} is open, so the application fails, or the check may be wrong"),
-        },
+        (Answer::Accepted, _) => {
+            match other_target(&evidence.config, &Subject::of(at)).or(failed_port(server, at)) {
+                Some(to) => format!("port {port} accepts connections, but the check connects to {to}"),
+                None => format!("port {port} is open, so the application fails, or the check may be wrong"),
+            }
+        }
         (Answer::Silent, Some(vip)) if evidence.balanced_vips().contains(vip) => {
             format!("the checks leave from the VIP {vip}, to which a server that has it too cannot reply")
         }

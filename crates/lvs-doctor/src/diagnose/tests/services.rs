@@ -383,6 +383,9 @@ fn failed_check_is_compared_with_a_connection_to_the_server() {
     let at = crate::collect::failed_tcp_servers(evidence.daemons.checks.get().unwrap())[0];
     evidence.probes.answers.insert(at, Answer::Accepted);
     assert!(text(&evidence).contains("the check may be wrong"));
+    evidence.daemons.checks.edit().services[0].servers[0].checks[0].what =
+        "fetch / from 10.1.0.2:9200".to_owned();
+    assert!(text(&evidence).contains("the check connects to 10.1.0.2:9200"));
     evidence.probes.answers.insert(at, Answer::Silent);
     assert!(!text(&evidence).contains("firewall"));
     evidence.network.neighbours.insert(at.addr);
