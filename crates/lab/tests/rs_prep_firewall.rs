@@ -60,6 +60,7 @@ fn rule_drops_invalid_packets() {
     }
     let fixed_at = clock::now();
     connection.wait_for_line_after(fixed_at, "r102 ", 10 * SECONDS);
+    assert_eq!(codes(&server.run("rs-prep check --json")), set(&[]));
 }
 
 #[test]

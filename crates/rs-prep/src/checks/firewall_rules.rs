@@ -7,13 +7,10 @@ use crate::checks::redirect;
 use crate::cluster::expected::Expected;
 use crate::finding::Finding;
 use crate::host::HostState;
-use crate::observe::Observed;
+use crate::observe::{LENIENT_CONNTRACK, Observed};
 
 /// The start of a rule in firewalld's table, which only `firewall-cmd` may change.
 const FIREWALLD_TABLE: &str = "inet firewalld ";
-/// The sysctls with which connection tracking accepts a connection that it has not seen completely.
-const LENIENT_CONNTRACK: [&str; 2] =
-    ["net.netfilter.nf_conntrack_tcp_loose=1", "net.netfilter.nf_conntrack_tcp_be_liberal=1"];
 
 /// Reports NAT rules that match a VIP.
 pub(super) fn nat(host: &HostState, expected: &Expected, observed: &Observed) -> Vec<Finding> {
@@ -34,6 +31,11 @@ pub(super) fn nat(host: &HostState, expected: &Expected, observed: &Observed) ->
 /// with asymmetric routing.
 pub(super) fn conntrack_invalid(expected: &Expected, observed: &Observed) -> Vec<Finding> {
     let Some(vip) = expected.vips.first().map(|vip| vip.addr) else { return Vec::new() };
+    if observed.is_conntrack_lenient {
+        return Vec::new();
+    }
+
+    let settings = LENIENT_CONNTRACK.map(|name| format!("{name}=1"));
     let rules = observed.rules.iter().flat_map(|rules| &rules.invalid);
     let found = rules.map(|rule| {
         let sentence = format!(
@@ -41,12 +43,12 @@ pub(super) fn conntrack_invalid(expected: &Expected, observed: &Observed) -> Vec
         );
         // NOTRACK is no remedy: a firewall that accepts only new and established connections drops untracked packets.
         let finding = Finding::warning("conntrack-invalid", &vip, sentence);
-        let finding = LENIENT_CONNTRACK.iter().fold(finding, |f, setting| f.command(format!("sysctl -w {setting}")));
+        let finding = settings.iter().fold(finding, |f, setting| f.command(format!("sysctl -w {setting}")));
         if !rule.starts_with(FIREWALLD_TABLE) {
             return finding;
         }
         finding
-            .command(format!("printf '%s\\n' {} >/etc/sysctl.d/91-lvs-conntrack-tcp.conf", LENIENT_CONNTRACK.join(" ")))
+            .command(format!("printf '%s\\n' {} >/etc/sysctl.d/91-lvs-conntrack-tcp.conf", settings.join(" ")))
             .command("echo nf_conntrack >/etc/modules-load.d/lvs-conntrack.conf".to_owned())
     });
     found.collect()

@@ -8,6 +8,7 @@ use lvs_core::ipvs::plan::DaemonRole;
 use lvs_core::ipvs::table::{Protocol, Table};
 use lvs_core::sys::proc_net;
 use lvs_core::sys::process::discovery;
+use lvs_core::sys::sysctl::{self, Key};
 
 use super::boot_config::{self, BootConfig};
 use super::gateway_arp_query::{self, Gateways};
@@ -19,6 +20,10 @@ use crate::firewall::{self, DnatRule, Rules};
 use crate::host::HostState;
 use crate::host::kernel::{Kernel, ipvs_table, sync_daemons};
 
+/// The sysctls with which connection tracking accepts a connection that it has not seen completely.
+pub(crate) const LENIENT_CONNTRACK: [&str; 2] =
+    ["net.netfilter.nf_conntrack_tcp_loose", "net.netfilter.nf_conntrack_tcp_be_liberal"];
+
 /// The inputs of `check` other than the [`HostState`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Observed {
@@ -26,6 +31,8 @@ pub(crate) struct Observed {
     pub listeners: Vec<(Protocol, Endpoint)>,
     /// The firewall rules, or `None` if they cannot be listed.
     pub rules: Option<Rules>,
+    /// True if all of [`LENIENT_CONNTRACK`] are on.
+    pub is_conntrack_lenient: bool,
     /// The results of route lookups for VIP traffic.
     pub routing: PacketRoutes,
     /// The result of checking whether the gateways that carry replies to clients are directors.
@@ -76,6 +83,7 @@ pub(crate) fn observe(kernel: &mut Kernel, host: &HostState, expected: &Expected
     Observed {
         listeners: listeners(),
         rules: firewall::list_rules(),
+        is_conntrack_lenient: LENIENT_CONNTRACK.iter().all(|name| is_on(name)),
         routers: gateway_arp_query::query_with_forwarding(host, expected, &routing),
         routing,
         nat_replies: nat_reply_path::reply_paths(kernel, host, &expected.nat),
@@ -89,6 +97,10 @@ pub(crate) fn observe(kernel: &mut Kernel, host: &HostState, expected: &Expected
         persisted: Persisted::read(),
         has_network_manager: !discovery::running(&["NetworkManager"]).is_empty(),
     }
+}
+
+fn is_on(name: &str) -> bool {
+    matches!(sysctl::read(&Key::path(&name.replace('.', "/"))), Ok(Some(1..)))
 }
 
 /// Returns the listening TCP sockets and the unconnected UDP sockets.

@@ -7,4 +7,4 @@ pub(crate) mod nat_reply_path;
 pub(crate) mod persisted;
 pub(crate) mod route_lookups;
 
-pub(crate) use collect::{Observed, listeners, observe};
+pub(crate) use collect::{LENIENT_CONNTRACK, Observed, listeners, observe};
