@@ -100,20 +100,20 @@ fn fixes_of_a_comparison() {
         serde_json::from_str(&output.stdout).expect("a report")
     };
 
-    for (cause, code, editor) in [
-        (format!("sed -i 's/-w 1/-w 2/' {RULES}"), "service-differs", RESTORE_RULES),
-        (
-            "sed -i 's/interval 1s/interval 2s/' /etc/default/lvs-tools".to_owned(),
-            "checks-differ",
-            RESTORE_OPTIONS,
-        ),
+    for name in ["d1", "d2"] {
+        cluster.host(name).script("/run/restore", r#"for copy; do cp "/run/${copy##*/}" "$copy"; done"#);
+    }
+
+    for (cause, code) in [
+        (format!("sed -i 's/-w 1/-w 2/' {RULES}"), "service-differs"),
+        ("sed -i 's/interval 1s/interval 2s/' /etc/default/lvs-tools".to_owned(), "checks-differ"),
     ] {
         cluster.sh("d1", &format!("{cause}; vrrpd reload --all"));
         let report = compare();
         let fix = finding(&report, code).expect(code)["fix"].as_str().expect("a fix");
 
         let command = fix.strip_prefix("on each director: ").expect(fix);
-        cluster.sh("d1 d2", &format!("export EDITOR='{editor}'; {command}"));
+        cluster.sh("d1 d2", &format!("export EDITOR=/run/restore; {command}"));
 
         assert_eq!(finding(&compare(), code), None);
     }
