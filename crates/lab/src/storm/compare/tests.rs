@@ -118,6 +118,18 @@ fn order_of_servers_counts_unless_the_checks_decide_it() {
 }
 
 #[test]
+fn a_stop_that_hangs_counts_unless_the_original_runs_on_that_host() {
+    let count = |original, differences| {
+        judge_example(&format!("original={original}; stop d1 vrrpd\n{differences}")).unlisted.len()
+    };
+    let hang = "5 d1 exit child = | killed\n15 d1 script A backup = | start";
+    assert_eq!([count("d1", hang), count("d2", hang), count("none", hang)], [0, 2, 2]);
+
+    assert_eq!(count("d1", "15 d1 script A backup = | start"), 1);
+    assert_eq!(count("d1", "5 d1 exit child = | killed\n15 d2 script A backup = | start"), 1);
+}
+
+#[test]
 fn missing_extra_and_changed_things_differ() {
     let theirs = ["d1 route 10.9.0.0/16 = via a", "d1 rule 900 = from b", "0 d1 script A stop = start"];
     let ours = ["d1 route 10.9.0.0/16 = via c", "d1 file /tmp/x = mode 644"];

@@ -99,6 +99,14 @@ impl Step<'_> {
             && (key.topic == Topic::Fifo || key.subject.ends_with(".fifo"))
     }
 
+    /// Returns true for what a director that runs the original on both sites reports when its stop hangs. The original then
+    /// kills a child that has finished its work, and can start it again. The rule `exits-promptly` covers the other site.
+    fn follows_hang_of_original(&self, Difference { key, .. }: &Difference) -> bool {
+        self.settings.text("original").parse() == Ok(key.host)
+            && self.ours.history(&Topic::Exit.key(key.host, "child")).contains(&"killed")
+            && matches!(key.topic, Topic::Exit | Topic::Log | Topic::Script | Topic::Fifo)
+    }
+
     pub(crate) fn judge(&self) -> Verdict {
         let mut all = differences(self.action, self.theirs, self.ours);
         all.retain(|difference| {
@@ -106,6 +114,7 @@ impl Step<'_> {
                 && !self.has_crossed_adverts(difference)
                 && !self.depends_on_check_phases(difference)
                 && !self.is_race_within_original(difference)
+                && !self.follows_hang_of_original(difference)
         });
         let covers = |rule: &Intended, d: &Difference| (rule.covers)(&self.on(d.key.host), d);
         let causes: Vec<_> = rules()
