@@ -3,7 +3,7 @@
 
 use lab::fixtures::closed_directors::{ClosedDirectors, VIPS, dual_stack_host};
 use lab::fixtures::units;
-use lab::{Lab, SECONDS, wait};
+use lab::{Daemon, Host, Lab, SECONDS, wait};
 
 /// Has its own names, a second table of banned clients, and a final rule that rejects the rest.
 const NFTABLES: &str =
@@ -27,6 +27,13 @@ const COUNTERS: &str = "table inet test { chain after { type filter hook input p
 const SEND_FINS: &str = "from socket import *; import struct
 for family, vip in (AF_INET, '10.0.0.100'), (AF_INET6, '2001:db8::100'):
     socket(family, SOCK_RAW, 6).sendto(struct.pack('!HHIIBBHI', 40000, 80, 1, 1, 80, 17, 512, 0), (vip, 0))";
+
+/// Serves 10.0.0.100:80 on the director itself, and describes that service in `/run/rules`.
+fn serve_on_vip(director: &Host) -> Daemon {
+    director.ok("ip address add 10.0.0.100/32 dev ens192");
+    director.write("/run/rules", "-A -t 10.0.0.100:80 -s rr\n-a -t 10.0.0.100:80 -r 10.0.0.11:80 -g\n");
+    director.serve("lab app director 80")
+}
 
 #[test]
 fn printed_commands_open_nftables_for_clients_and_directors() {
@@ -64,9 +71,7 @@ fn printed_commands_keep_an_allow_list() {
     }
     let lab = Lab::new();
     let [director, allowed, denied] = [1, 8, 9].map(|last| dual_stack_host(&lab, last));
-    director.ok("ip address add 10.0.0.100/32 dev ens192");
-    director.write("/run/rules", "-A -t 10.0.0.100:80 -s rr\n-a -t 10.0.0.100:80 -r 10.0.0.11:80 -g\n");
-    let _program = director.serve("lab app director 80");
+    let _program = serve_on_vip(&director);
 
     for (rules, has_warning) in [
         ("ip saddr 10.0.0.8 tcp dport 80 accept; }", true),
@@ -96,9 +101,7 @@ fn repeated_commands_follow_a_denial_that_was_added_since() {
     }
     let lab = Lab::new();
     let [director, allowed, denied] = [1, 8, 9].map(|last| dual_stack_host(&lab, last));
-    director.ok("ip address add 10.0.0.100/32 dev ens192");
-    director.write("/run/rules", "-A -t 10.0.0.100:80 -s rr\n-a -t 10.0.0.100:80 -r 10.0.0.11:80 -g\n");
-    let _program = director.serve("lab app director 80");
+    let _program = serve_on_vip(&director);
 
     let open =
         "lvs-doctor firewall nftables 10.0.0.1 10.0.0.2 -f /run/rules >/run/open; sh /run/open; sh /run/open";
