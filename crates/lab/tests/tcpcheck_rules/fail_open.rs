@@ -10,6 +10,10 @@ use lab::tools::limited_servers::{Condition, Limits};
 use lab::{Deadline, SECONDS, wait};
 
 const KEEPS: &str = "--fail-open keeps the failed real servers in service";
+const PRIORITY_RESTORED: &str = "checks vrid-51 is Up";
+
+const FIRST_DIRECTOR: Ipv4Addr = Ipv4Addr::new(192, 168, 15, 100);
+const SECOND_DIRECTOR: Ipv4Addr = Ipv4Addr::new(192, 168, 15, 101);
 
 const SMALL: Settings =
     Settings { limits: Limits { workers: 2, ..Settings::DEFAULT.limits }, ..Settings::DEFAULT };
@@ -20,10 +24,15 @@ fn start(checker: Checker) -> BusySite {
     site
 }
 
+/// Returns the logs of all daemons of both directors.
+fn logs(site: &BusySite) -> String {
+    let daemons = site.directors.iter().flat_map(Director::daemons);
+    daemons.map(|(_, daemon)| daemon.log()).collect()
+}
+
 /// Returns how often the VIP has moved since the start.
 fn moves(site: &BusySite) -> usize {
-    let logs = site.directors.iter().map(|director| director.daemon("vrrpd").log());
-    logs.collect::<String>().matches("becoming master").count() - 1
+    logs(site).matches("becoming master").count() - 1
 }
 
 fn set_all(site: &BusySite, condition: Condition) {
@@ -74,15 +83,41 @@ fn server_added_in_a_peak_displaces_no_other() {
 }
 
 #[test]
-fn checks_that_pass_by_luck_do_not_move_the_vip_back_and_forth() {
-    // The manual's backlog for an application without a proxy. A server that drops checks is removed, and soon passes again.
+fn full_backlogs_do_not_move_the_vip_back_and_forth() {
+    // The manual's backlog for an application without a proxy. A server that drops checks is removed, and may soon pass again.
     let limits = Limits { backlog: 20, ..SMALL.limits };
     let mut site = BusySite::start(Checker::FailOpen, Settings { limits, ..SMALL }, 1);
     site.load(130, 90 * SECONDS);
-    let daemons = site.directors.iter().flat_map(Director::daemons);
-    let logs: String = daemons.map(|(_, daemon)| daemon.log()).collect();
-    assert!(logs.matches("quorum gained").count() > 3, "too few checks have passed by luck: {logs}");
-    assert!(logs.matches("checks vrid-51 is Up").count() <= 2 && moves(&site) <= 2, "{logs}");
+
+    let logs = logs(&site);
+    assert!(logs.contains("quorum lost"), "the load has caused no overload: {logs}");
+    assert!(logs.matches(PRIORITY_RESTORED).count() <= 2 && moves(&site) <= 2, "{logs}");
+}
+
+#[test]
+fn checks_that_pass_by_luck_do_not_move_the_vip_back_and_forth() {
+    let mut site = start(Checker::FailOpen);
+    set_all(&site, Condition::HealthPageSlow);
+    wait_for_kept(&site, 4);
+    let restorations = logs(&site).matches(PRIORITY_RESTORED).count();
+
+    // The directors take turns to see one server pass: long enough for a takeover, but too briefly to end the peak.
+    for server in 0..SERVERS.len() {
+        let (lucky, unlucky) = if server % 2 == 0 { (1, FIRST_DIRECTOR) } else { (0, SECOND_DIRECTOR) };
+        let tcpcheck = site.directors[lucky].daemon("tcpcheck");
+        let count_gains = || tcpcheck.log().matches("quorum gained").count();
+        let gains = count_gains();
+        site.applications.set(server, Condition::HealthPageSlowFor(unlucky));
+        wait(30 * SECONDS, "the quorum", || count_gains() > gains);
+        site.load(15, 4 * SECONDS);
+
+        site.applications.set(server, Condition::HealthPageSlow);
+        wait_for_kept(&site, 4);
+    }
+
+    let logs = logs(&site);
+    assert_eq!(logs.matches(PRIORITY_RESTORED).count(), restorations, "{logs}");
+    assert!(moves(&site) <= 2, "{logs}");
 }
 
 /// Returns a site whose servers all hang, and are all kept.
@@ -160,7 +195,7 @@ fn failover_works_after_a_stall_although_all_servers_miss_single_checks() {
 #[test]
 fn vip_leaves_a_master_that_alone_sees_slow_servers() {
     let site = start(Checker::FailOpen);
-    set_all(&site, Condition::HealthPageSlowFor(Ipv4Addr::new(192, 168, 15, 100)));
+    set_all(&site, Condition::HealthPageSlowFor(FIRST_DIRECTOR));
     site.directors[1].wait_for_vip(20 * SECONDS);
 }
 
