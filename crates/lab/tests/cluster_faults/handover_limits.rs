@@ -71,7 +71,10 @@ fn cause(director: &Host) -> String {
 
 /// Creates entries in FIN_WAIT through the kernel's sync receiver.
 pub(crate) fn close_connections(client: &Host, director: &Host, server: [u8; 4]) {
-    director.ok("ipvsctl --start-daemon backup --mcast-interface ens192 --mcast-port 9000");
+    // The kernel allows one receiver, and a new master's own may still run if its peer won the first election.
+    let start = "ipvsctl --start-daemon backup --mcast-interface ens192 --mcast-port 9000";
+    wait(TIMEOUT, start, || director.run(start).status == 0);
+
     let socket = client.on_net(|| UdpSocket::bind("0.0.0.0:0").unwrap());
     SockRef::from(&socket).set_multicast_if_v4(&Ipv4Addr::new(192, 168, 8, 50)).unwrap();
     let mut packer = Packer::new(0);
