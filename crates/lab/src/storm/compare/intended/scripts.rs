@@ -98,6 +98,23 @@ pub(super) const RULES: &[Intended] = &[
         consequences: Some(follows_election),
     },
     Intended {
+        name: "recovers-once",
+        behavior: "Does not return to FAULT once a tracked script that has hung succeeds again.",
+        reason: "On a busy host, keepalived can report the run that it has killed after the next one, and returns to FAULT for an interval.",
+        covers: |step, d| {
+            let Action::Script(director, UpDown::Up) = *step.action else { return false };
+            let has_relapsed = d.theirs == format!("BACKUP, FAULT, {}", d.ours);
+            step.settings.text("failure") == "hang"
+                && d.key.topic == Topic::Log
+                && d.key.host == Node::Director(director)
+                && matches!(d.ours.as_str(), "BACKUP" | "BACKUP, MASTER")
+                && has_relapsed
+                && step.serves_as_well()
+        },
+        // The log of each instance must show the relapse itself.
+        consequences: Some(|step, d| d.key.topic != Topic::Log && follows_election(step, d)),
+    },
+    Intended {
         name: "orders-notify-scripts",
         behavior: "A notify script waits up to 1 s for the previous one of its instance.",
         reason: "keepalived starts them together, so the script of an outdated state can finish last.",
