@@ -1,9 +1,15 @@
 //! Routes, gateways and reverse path filtering.
 
-use lab::Host;
 use lab::fixtures::rs_prep_hosts::{
-    Pair, assert_dropped, assert_found_and_fixed, assert_found_and_fixed_with, codes, report, set, two_nics,
+    PROBE, Pair, assert_dropped, assert_found_and_fixed, assert_found_and_fixed_with, codes, report, set,
+    two_nics,
 };
+use lab::{Host, SECONDS};
+use lvs_core::addr::Endpoint;
+use lvs_core::sys::clock;
+use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
+use lvs_core::sys::rtnl::Rtnl;
+use rs_prep::probe::packet_socket::PacketSocket;
 
 use crate::VIP;
 
@@ -161,6 +167,34 @@ fn replies_via_director_are_martians() {
     assert_eq!(client.run("lab get 192.168.15.111:7885").status, 1);
     server.ok(&here.replace("ROUTER", "192.168.8.1"));
     assert_eq!(client.ok("lab get 192.168.15.111:7885"), "r102\n");
+}
+
+/// tcpcheck's `--via vip` uses the same source ports as the probe, and its responses rightly come back to the director.
+#[test]
+fn response_to_another_probe_does_not_make_the_director_a_gateway() {
+    let pair = Pair::serving("7885");
+    let router = pair.lab.host("gw", &["192.168.8.1/21"]);
+    pair.director.ok("ip route add default via 192.168.8.1");
+    let [mut at_router, at_director] = [&router, &pair.director].map(|host| {
+        host.on_net(|| PacketSocket::open(&Rtnl::open().unwrap().link("ens192").unwrap().unwrap()).unwrap())
+    });
+
+    // The router sees the probe's port in the server's reply to the distant client. The director then uses that port too.
+    let probe = pair.director.spawn(PROBE);
+    let mut has_collided = false;
+    let collide = |_: &PacketSocket, frame| {
+        let ParsedFrame::Tcp { from: service, port, open: true, mac, .. } = frame else { return Ok(false) };
+        if service.addr.to_string() == VIP {
+            let from = Endpoint::new([192, 168, 15, 100], port);
+            at_director.send(&ethernet::syn(&Path { own: at_director.mac, mac, from, to: service }, 1))?;
+            has_collided = true;
+        }
+        Ok(has_collided)
+    };
+    at_router.listen(clock::now() + 30 * SECONDS, collide).unwrap();
+
+    assert!(has_collided, "the router has seen no reply: {}", probe.log());
+    assert_eq!(probe.wait_for_exit(30 * SECONDS), 0, "{}", probe.log());
 }
 
 /// Returns the number of packets with a martian source since boot, summed over all CPUs.

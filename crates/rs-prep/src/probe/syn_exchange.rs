@@ -95,6 +95,8 @@ struct Flight<'a> {
     pending: BTreeMap<u16, Syn>,
     responses: BTreeMap<Syn, Response>,
     filter: ResponseFilter<'a>,
+    /// The sequence number that a response to these SYNs acknowledges.
+    after_syn: u32,
 }
 
 impl Flight<'_> {
@@ -109,7 +111,8 @@ impl Flight<'_> {
         if !reset {
             syn.send(wire, port, ethernet::rst, ack)?;
         }
-        if open || reset {
+        // tcpcheck and other probes use the same source ports, but other sequence numbers.
+        if (open || reset) && ack == self.after_syn {
             self.pending.remove(&port);
             self.responses.insert(syn, Some((if open { PortState::Open } else { PortState::Closed }, mac)));
         }
@@ -193,7 +196,8 @@ impl<'a> Prober<'a> {
         timing: Timing,
         filter: ResponseFilter<'f>,
     ) -> Result<Flight<'f>> {
-        let mut flight = Flight { pending: BTreeMap::new(), responses: BTreeMap::new(), filter };
+        let after_syn = self.sequence.wrapping_add(1);
+        let mut flight = Flight { pending: BTreeMap::new(), responses: BTreeMap::new(), filter, after_syn };
         let mut unanswered: Vec<_> = syns.iter().map(|syn| (self.next_port(), *syn)).collect();
         for wait in timing.waits() {
             for batch in unanswered.chunks(BATCH_SIZE) {
@@ -215,7 +219,7 @@ impl<'a> Prober<'a> {
 
     /// Keeps the servers whose replies have not arrived here from sending more packets in the name of a VIP.
     fn abort_pending(&mut self, flight: &mut Flight<'_>) -> Result<()> {
-        let (pending, after_syn) = (flight.pending.clone(), self.sequence.wrapping_add(1));
+        let (pending, after_syn) = (flight.pending.clone(), flight.after_syn);
         for batch in Vec::from_iter(&pending).chunks(BATCH_SIZE) {
             for (port, syn) in batch {
                 syn.send(self.wire, **port, ethernet::rst, after_syn)?;
