@@ -149,6 +149,32 @@ fn failure_does_not_move_the_sticky_clients_of_a_drained_server() {
 }
 
 #[test]
+fn borrowed_sysctl_ends_before_a_drain_or_reload_returns() {
+    for command in ["tcpcheck drain 10.0.0.1", "tcpcheck reload"] {
+        // The daemon rests after reading the counters, and the more services it has, the longer.
+        let others: String = (1..=1000).map(|port| format!("-A -t 10.0.0.200:{port} -p 600\n")).collect();
+        let rules = |weight| web(&[(1, weight), (2, 1), (3, 1)]).replace("-s wrr", "-s wrr -p 600") + &others;
+        let site = site_with_vip(true);
+        let host = &site.director;
+        let (spare, _) = site.lab.real_server("r3", &["10.0.0.3/24"], "10.0.0.100", &[]);
+        let _nginx = serve_pages(&spare);
+
+        host.write(FILE, &rules(1));
+        let _daemon = site.start(&format!("{WATCH} --reset-after 10m"));
+        host.ok("tcpcheck drain 10.0.0.3");
+        let _connections = connect_to_both(&site);
+        host.ok("tcpcheck resume 10.0.0.3 --wait 20s");
+        site.fail_page(2);
+        expect_sysctls(host, [true, true]);
+
+        host.write(FILE, &rules(0));
+        host.ok(command);
+
+        assert_eq!(host.read(TEMPLATE_SYSCTL), "0\n", "{command}");
+    }
+}
+
+#[test]
 fn sysctl_is_not_borrowed_if_another_program_may_rely_on_it() {
     let foreign = "-A -t 10.0.0.100:81 -p 600\n-a -t 10.0.0.100:81 -r 10.0.0.1 -g\n";
     for is_foreign in [false, true] {

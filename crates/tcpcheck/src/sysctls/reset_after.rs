@@ -96,7 +96,7 @@ impl ResetSysctls {
         client: &mut Client,
         now: Time,
     ) {
-        self.due = Some(now);
+        self.request_immediate_update(now);
         let was_enabled = std::mem::replace(&mut self.is_enabled, is_enabled);
         if !is_enabled {
             self.orphans = Orphans::default();
@@ -150,6 +150,12 @@ impl ResetSysctls {
     /// Records that the table or the health of a server may have changed.
     pub(crate) fn request_update(&mut self, now: Time) {
         self.due = Some(now);
+    }
+
+    /// Like [`Self::request_update`], but without the backoff. The sysctls must be right when a command returns.
+    pub(crate) fn request_immediate_update(&mut self, now: Time) {
+        self.due = Some(now);
+        self.earliest_update = now;
     }
 
     /// Runs `write`, which sends `ops` to the kernel, with the value of `expire_nodest_conn` that they need.

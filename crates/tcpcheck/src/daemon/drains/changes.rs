@@ -45,6 +45,10 @@ impl Daemon {
         }
 
         self.monitor.set_drains(drains, now);
+        if let Some(table) = &mut self.table {
+            table.writer().sysctls.request_immediate_update(now);
+        }
+
         self.adopt_edits_before_write(None, now);
         self.apply_changes(now);
         self.publish_checksums(now);
