@@ -80,7 +80,6 @@
 //! ```
 
 pub mod addr;
-mod compat;
 pub mod compatibility;
 pub mod conf;
 pub mod desired;
@@ -106,6 +105,3 @@ pub mod table_findings;
 pub mod text;
 pub mod time;
 pub mod vip_status_file;
-
-#[doc(hidden)]
-pub use compat::{connection, gate, plan, queue, served, table};

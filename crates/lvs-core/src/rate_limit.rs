@@ -2,9 +2,6 @@
 
 use std::time::Duration;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::RateLimiter as Gate;
 use crate::time::Time;
 
 /// A rate limiter that allows one event per interval and counts the suppressed ones.

@@ -8,9 +8,6 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::SCRIPT_TIMEOUT as PATIENCE;
 use crate::time::Time;
 
 /// The longest time that a running script blocks its queue and counts toward the concurrency limit. Both end

@@ -4,10 +4,6 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::MAX_FILE_AGE as FRESH;
-
 /// The age after which the file is stale. A running tcpcheck daemon updates the timestamp more often than this.
 pub const MAX_FILE_AGE: Duration = Duration::from_secs(60);
 

@@ -21,14 +21,13 @@ const UNREAD: [(&str, &[&str]); 4] = [
 
 /// Fields that the tools use indirectly: those that the parser converts into others, parts of the `UNREAD` fields, the
 /// FIFO that tcpcheck opens together with `notify_fifo`, the error count of an invalid block, and the settings for this
-/// crate's email alerts. `is_folded` exists only for compatibility, and `vrf` in `vrrp_instances` is only printed.
-const USED_INDIRECTLY: [&str; 23] = [
+/// crate's email alerts. `vrf` in `vrrp_instances` is only printed.
+const USED_INDIRECTLY: [&str; 22] = [
     "checker",
     "check_unicast_src",
     "default_interface",
     "delay_loop",
     "errors",
-    "is_folded",
     "key_files",
     "lvs_fifo",
     "mcast_group4",

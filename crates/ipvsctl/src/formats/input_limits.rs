@@ -22,7 +22,7 @@ pub(crate) enum InputError {
     LineTooLong(usize),
     #[error("it has more than {} MiB, which is the size limit", MAX_INPUT_BYTES >> 20)]
     TooLarge,
-    #[error("it has more than {} MiB, which is the size limit of a keepalived.conf", conf::LARGEST >> 20)]
+    #[error("it has more than {} MiB, which is the size limit of a keepalived.conf", conf::MAX_FILE_BYTES >> 20)]
     ConfigTooLarge,
 }
 

@@ -22,19 +22,12 @@ mod syntax;
 mod umask;
 mod validate;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{MAX_FILE_BYTES as LARGEST, RegexValidator as JudgeRegex};
-#[doc(hidden)]
-pub use crate::compat::conf::*;
 pub use environment::{DroppedVrrp, Env, Host, RegexValidator};
 pub use findings::{At, Diag, Excerpt, Files, Place, Severity};
 pub use limits::MAX_FILE_BYTES;
 pub use model::Config;
 #[cfg(any(feature = "sys", test))]
 pub(crate) use parse::vrrp_instance::auth_hmac::KeyFile;
-#[allow(deprecated)]
-pub use pipeline::parse_folded;
 #[cfg(any(feature = "sys", test))]
 pub(crate) use pipeline::parse_with;
 pub use pipeline::{Parsed, parse, parse_as, parse_with_auth};

@@ -98,9 +98,3 @@ fn inner_block(outer: &'static Block, key: &str) -> Option<&'static Block> {
         None => [TOP.name, SKIPPED.name].contains(&outer.name).then_some(&SKIPPED),
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "use `parse`")]
-pub fn parse_folded(name: &str, text: &[u8], loader: &mut dyn Loader, env: &Env) -> (Config, Vec<Diag>) {
-    parse(name, text, loader, env)
-}

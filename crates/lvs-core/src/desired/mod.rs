@@ -13,9 +13,5 @@ pub use service_keys::{Reserved, keys, reserved};
 pub(crate) use weights_and_sorry_server::entry_endpoint;
 pub use weights_and_sorry_server::{entries, table, table_endpoint, with_all_alive};
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{table_endpoint as place, table_weights as standing};
-
 #[cfg(test)]
 mod tests;

@@ -88,7 +88,6 @@ fn pair() -> VirtualServer {
         ha_suspend: at(false),
         virtualhost: None,
         real_servers: vec![real(1), real(2)],
-        is_folded: false,
     }
 }
 

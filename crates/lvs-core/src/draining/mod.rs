@@ -5,7 +5,3 @@ mod sh_slots;
 
 pub use progress_bar::{Progress, RemainingConnections, clock};
 pub use sh_slots::sh_weights;
-
-#[doc(hidden)]
-#[deprecated]
-pub use self::RemainingConnections as Left;

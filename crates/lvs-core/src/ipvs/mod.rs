@@ -19,8 +19,5 @@ pub mod wire;
 pub use interface::{Ipvs, IpvsError};
 pub use state::{Info, ServerState, ServiceState, Stats, table};
 
-#[doc(hidden)]
-pub use crate::compat::ipvs::*;
-
 #[cfg(test)]
 mod tests;

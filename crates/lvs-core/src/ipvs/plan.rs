@@ -4,9 +4,6 @@ use std::collections::BTreeSet;
 use std::collections::btree_map::Entry;
 
 use crate::addr::{Endpoint, Family};
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use crate::compat::add_order::AddOrder;
 use crate::ipvs::table::{Forward, Server, Service, ServiceEntry, ServiceKey, Table};
 
 /// One change to the table. Displays as a rule line such as `-A -t 10.0.0.1:80 -s rr`; see [`crate::rule`].

@@ -1,8 +1,5 @@
 //! Parser for /proc/net/ip_vs, which gives each real server's connection counts at a tenth of the cost of netlink.
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::stable_fields as lasting;
 use crate::addr::{Endpoint, Family};
 use crate::ipvs::connection::{address, hex16};
 use crate::ipvs::table::{Protocol, ServiceKey};

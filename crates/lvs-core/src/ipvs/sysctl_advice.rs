@@ -2,9 +2,6 @@
 
 use serde::Serialize;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{depends_on_servers as looks_at_servers, evaluate as judge};
 use crate::ipvs::table::{Protocol, Service, ServiceEntry, ServiceFlags, ServiceKey, Table};
 use crate::text::pluralize;
 

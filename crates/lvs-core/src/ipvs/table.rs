@@ -6,9 +6,6 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::MAX_NAME_BYTES as LONGEST_NAME;
 use crate::addr::{Endpoint, Family};
 use crate::ipvs::scheduler;
 

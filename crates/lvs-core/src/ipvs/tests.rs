@@ -1,7 +1,7 @@
 //! Tests of the errors that IPVS operations return.
 
 use super::Ipvs;
-use super::explain::explain;
+use super::error_messages::explain;
 use super::fake::Fake;
 use super::plan::Op;
 use super::table::{Forward, Server, Service, ServiceKey};

@@ -28,11 +28,5 @@ pub use restore_fast_path::saved_server;
 pub use scheduler_flags::scheduler_flags;
 pub use values::MAX_TIMEOUT_SECS;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{IgnoredOption as Dropped, MAX_TIMEOUT_SECS as LONGEST_TIMEOUT, ParseError as Refusal};
-#[doc(hidden)]
-pub use crate::compat::rule::*;
-
 #[cfg(test)]
 mod tests;

@@ -24,6 +24,3 @@ pub mod socket;
 pub mod sysctl;
 pub mod terminal;
 pub mod tls;
-
-#[doc(hidden)]
-pub use crate::compat::sys::*;

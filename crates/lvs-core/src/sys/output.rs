@@ -6,9 +6,6 @@ use std::io::{self, IsTerminal, Stderr, Stdout, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::OnceLock;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::print_error as complain;
 use super::terminal::Screen;
 use crate::text::{coloured, plain_lines, printable};
 

@@ -12,9 +12,6 @@ use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::sys::time::TimeSpec;
 use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::poll_now as glance;
 use crate::time::Time;
 
 /// The timer's own token, which no caller may use.

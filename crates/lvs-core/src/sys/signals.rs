@@ -10,10 +10,6 @@ use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::unistd::alarm;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{ReceivedSignal as Sent, SignalCommand as Order};
-
 /// The command that a signal stands for, in the order of keepalived's `--signum`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SignalCommand {

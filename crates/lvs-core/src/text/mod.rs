@@ -11,7 +11,3 @@ pub use lookalike::describe as describe_lookalike;
 pub use sanitize::{lossy, plain, plain_lines, printable};
 pub use spelling::{nearest, pluralize};
 pub use wrap::wrap;
-
-#[doc(hidden)]
-#[deprecated]
-pub use self::pluralize as many;

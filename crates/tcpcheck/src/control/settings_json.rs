@@ -28,7 +28,6 @@ fn section(service: &VirtualServer) -> Section {
         protocol: _,
         forward: _,
         delay_loop: _,
-        is_folded: _,
         scheduler,
         persistence,
         sorry,

@@ -8,8 +8,6 @@ mod location;
 pub(crate) mod redact_secrets;
 pub mod report;
 
-#[doc(hidden)]
-pub use crate::compat::conf_findings::*;
 pub(super) use collector::{Finding, Findings};
 pub use diagnostic::{Diag, Excerpt, Severity};
 pub use location::{At, Files, Place};

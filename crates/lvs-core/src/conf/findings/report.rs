@@ -12,10 +12,6 @@ use crate::ipvs::sysctl_advice::EXPIRE_NODEST_CONN_RULE;
 use crate::shell;
 use crate::text::sanitize::plain;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::pluralize as many;
-
 pub use crate::text::pluralize;
 
 /// The tool whose `check` explains every finding in full.

@@ -255,7 +255,6 @@ impl VirtualServer {
             ha_suspend: At::default(),
             virtualhost: None,
             real_servers: Vec::new(),
-            is_folded: false,
         }
     }
 }

@@ -1,6 +1,5 @@
 //! `virtual_server`, `virtual_server_group` and `real_server`.
 
-use std::borrow::Cow;
 use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -150,17 +149,9 @@ pub struct VirtualServer {
     pub virtualhost: Option<At<String>>,
     /// The real servers, in configuration order.
     pub real_servers: Vec<RealServer>,
-    /// Always false and ignored; kept for compatibility. Every real server holds its own [`RealServer::checks`].
-    pub is_folded: bool,
 }
 
 impl VirtualServer {
-    #[doc(hidden)]
-    #[deprecated(note = "use `RealServer::checks`")]
-    pub fn checks_of<'a>(&'a self, server: &'a RealServer) -> impl Iterator<Item = Cow<'a, Check>> {
-        server.checks.iter().map(Cow::Borrowed)
-    }
-
     /// Frees the checks of all real servers, which are most of a large configuration.
     pub fn drop_checks(&mut self) {
         self.real_servers.iter_mut().for_each(|server| server.checks = Vec::new());

@@ -21,12 +21,6 @@ pub fn print(config: &Config) -> String {
     file(config, &Settings::default(), &AuthHmacBlocks::new())
 }
 
-#[doc(hidden)]
-#[deprecated(note = "use `print_parsed`")]
-pub fn print_with_auth(config: &Config, auth_hmac: &AuthHmacBlocks) -> String {
-    file(config, &Settings::default(), auth_hmac)
-}
-
 fn file(config: &Config, settings: &Settings, auth_hmac: &AuthHmacBlocks) -> String {
     let mut out = Writer::default();
     out.optional("net_namespace", config.global.net_namespace.as_ref());

@@ -13,8 +13,6 @@ mod virtual_servers;
 mod vrrp_instances;
 mod writer;
 
-#[allow(deprecated)]
-pub use config::print_with_auth;
 pub use config::{print, print_parsed, virtual_server};
 use quoting::{command_line, escape, owner, quote, seconds};
 use writer::Writer;

@@ -17,19 +17,6 @@ fn smtp_host_block_adds_a_check() {
 }
 
 #[test]
-#[allow(deprecated)]
-fn every_real_server_holds_its_own_checks() {
-    let server = |n| format!("real_server 10.0.0.{n} {{\nTCP_CHECK {{\n}}\n}}\n");
-    let text = format!("virtual_server 10.0.1.1 80 {{\n{}}}\n", [1, 2, 3].map(server).concat());
-    for parse in [parse, parse_folded] {
-        let (config, _) = parse("f", text.as_bytes(), &mut NoFiles, &Env::default());
-        let service = &config.virtual_servers[0];
-        let counts: Vec<_> = service.real_servers.iter().map(|server| server.checks.len()).collect();
-        assert_eq!((counts, service.is_folded), (vec![1; 3], false));
-    }
-}
-
-#[test]
 fn checks_inherit_from_later_global_defs() {
     let global = "global_defs {\nchecker_log_all_failures\n}\n";
     let (config, _) = read(&(checked(1, "") + &checked(2, "log_all_failures off\n") + global));

@@ -18,7 +18,3 @@ pub use doc_checks::{bad_examples, missing_in_manual};
 pub use exit::finish;
 pub use usage_errors::parse;
 pub use wait::{Wait, WaitError};
-
-#[doc(hidden)]
-#[deprecated]
-pub use self::{dynamic_candidates as live, typed_option_value as typed};

@@ -66,18 +66,6 @@ pub fn load_with_regex(path: &str, regex: Option<RegexValidator>) -> Result<(Con
     load_parsed(path, Tool::Tcpcheck, regex).map(Into::into).map_err(|e| e.to_string())
 }
 
-#[doc(hidden)]
-#[deprecated(note = "use `load_parsed`")]
-pub fn load_with_keys(path: &str) -> io::Result<Parsed> {
-    load_parsed(path, Tool::Vrrpd, None)
-}
-
-#[doc(hidden)]
-#[deprecated(note = "use `load_with_regex`")]
-pub fn load_folded(path: &str, regex: Option<RegexValidator>) -> Result<(Config, Vec<Diag>), String> {
-    load_with_regex(path, regex)
-}
-
 pub(super) fn mentions(text: &[u8], words: &[&str]) -> bool {
     let text = lossy(text);
     words.iter().any(|word| text.contains(word))

@@ -15,19 +15,9 @@ pub use check_command::{check, run_check, run_check_for, run_check_with_regex};
 pub use disk::{Disk, read, text};
 pub use host_id::{env, host_name, set_config_id};
 pub use load_file::{DEFAULT_PATH, load, load_as, load_parsed, load_with_regex};
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use load_file::{load_folded, load_with_keys};
 pub use namespace::{enter_namespace, enter_namespace_of};
 pub use validate_on_host::{
     addresses, load_and_validate, load_and_validate_as, validate_text, validate_text_as,
-};
-
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    DEFAULT_PATH as FILE, load_and_validate as judged_by, load_with_regex as load_by,
-    run_check_with_regex as run_check_by, set_config_id as go_by, validate_text as judged_text,
 };
 
 #[cfg(test)]

@@ -4,9 +4,6 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::path::Path;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{RecordingLoader as KeepTexts, evaluate_sysctls as judged};
 use crate::conf::{IncludeError, Loader};
 use crate::ipvs::sysctl_advice::{Setting, evaluate};
 use crate::ipvs::table::Table;

@@ -19,9 +19,6 @@ use nix::unistd::geteuid;
 
 use super::client_connections::{Clients, Framing};
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::request as ask;
 use crate::sys::file;
 
 const MAX_REQUEST_BYTES: usize = 4096;

@@ -13,9 +13,6 @@ use std::path::Path;
 
 use log::LevelFilter;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{DaemonEvent as Call, DaemonRuntime as Frame, init_process as begin};
 use crate::compatibility::Compatibility;
 use crate::runtime::daemon::control_socket::{LineServer, Request};
 use crate::runtime::daemon::metrics_server::MetricsServer;
@@ -116,12 +113,6 @@ pub fn listen_as(compatibility: Compatibility, path: &Path) -> io::Result<Option
         }
         result => result.map(Some),
     }
-}
-
-#[doc(hidden)]
-#[deprecated(note = "use `listen_as`")]
-pub fn listen_if_permitted(path: &Path) -> io::Result<Option<LineServer>> {
-    listen_as(Compatibility::Native, path)
 }
 
 impl<C: Send + 'static> DaemonRuntime<C> {

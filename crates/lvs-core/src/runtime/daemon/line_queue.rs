@@ -9,9 +9,6 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{LineQueue as Outbox, SendError as Refused};
 use crate::sys::process::thread;
 
 /// How long [`LineQueue::flush`] waits for a reader that may be stuck.

@@ -19,10 +19,6 @@ use crate::sys::clock;
 use crate::sys::process::thread;
 use crate::time::Time;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{Email as Letter, Mailer as Post};
-
 const RETRY_PERIOD: Duration = Duration::from_secs(600);
 /// The delay between attempts doubles from this value up to the maximum.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(1);

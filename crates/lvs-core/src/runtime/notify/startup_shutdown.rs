@@ -5,9 +5,6 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::LifecycleScripts as Around;
 use crate::compatibility::Compatibility;
 use crate::conf::Config;
 use crate::conf::model::{Command, Global};

@@ -13,9 +13,6 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{ServiceOwner as Keeper, ServiceOwnerError as KeeperError};
 use super::table_owner::{self, OwnerError};
 use crate::ipvs::table::ServiceKey;
 use crate::sys::file::read_state;

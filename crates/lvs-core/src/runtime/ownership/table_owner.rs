@@ -3,9 +3,6 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::RUN_DIR as RUN;
 use super::service_owner;
 use crate::sys::file;
 use crate::sys::lock::Lock;

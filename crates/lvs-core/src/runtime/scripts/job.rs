@@ -15,12 +15,6 @@ use std::process::{Child, Command as Process, Stdio};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, geteuid};
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{ScriptError as Refused, ScriptPolicy as Scripts, kill as end};
-#[doc(hidden)]
-pub use crate::compat::job::*;
-
 use crate::compatibility::Compatibility;
 use crate::conf::findings::redact_secrets::MASK;
 use crate::conf::model::{Command, Global};
@@ -193,12 +187,6 @@ impl Job {
     /// The processes that the program has started are not signaled.
     pub fn ending_with_daemon(self) -> Self {
         Self { ends_with_daemon: true, ..self }
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "checks start like any other program")]
-    pub fn into_check(self) -> Self {
-        self
     }
 
     /// Returns true if this program is provisional as a health check: its failures count in full only after a success.

@@ -17,9 +17,6 @@ use std::time::Duration;
 use nix::errno::Errno;
 use nix::sys::signal::Signal;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{RunResult as End, describe_errno as explained};
 use crate::runtime::scripts::job::{self, Job};
 use crate::runtime::scripts::stderr::{LastLine, StderrPipe};
 use crate::sys::clock;

@@ -10,12 +10,6 @@ use std::{fs, io};
 
 use nix::sys::statvfs::{FsFlags, statvfs};
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    ProgramError as Unsafe, ResolvedProgram as Found, WritableBy as By, WritableComponent as Hole,
-    first_writable as hole, resolve as look,
-};
 use super::path_search::PATH;
 pub use super::path_search::find;
 use super::script_user::RunAs;

@@ -9,9 +9,6 @@ use nix::libc;
 use nix::sys::socket::{AddressFamily, MsgFlags, SockFlag, SockType, bind, recv, socket};
 use socket2::{SockFilter, Socket};
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::ProbeChannel as Wire;
 use crate::addr::Mac;
 use crate::sys::ethernet::sender::{FrameSender, link_address};
 use crate::sys::ethernet::{self, ParsedFrame, vlan_filter};

@@ -15,12 +15,5 @@ pub use arp_ndp::{
 pub use ip_frames::{Path, direct, rst, single_hop_syn, syn};
 pub use parse_frame::{ParsedFrame, parse};
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    ParsedFrame as Heard, address_probe as question, cache_update_request as acquaint,
-    single_hop_syn as syn_of_one_hop,
-};
-
 #[cfg(test)]
 mod tests;

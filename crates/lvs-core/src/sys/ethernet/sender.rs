@@ -7,10 +7,6 @@ use std::os::fd::{AsRawFd, OwnedFd};
 use nix::libc;
 use nix::sys::socket::{AddressFamily, LinkAddr, MsgFlags, SockFlag, SockType, SockaddrLike, sendto, socket};
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::FrameSender as Frames;
-
 /// A send-only packet socket for complete Ethernet frames.
 pub struct FrameSender {
     fd: OwnedFd,

@@ -15,7 +15,7 @@ use crate::ipvs::plan::{Daemon, Op, Timeouts};
 use crate::ipvs::table::{ServiceEntry, ServiceKey, Table};
 use crate::ipvs::wire::uapi::{self, cmd};
 use crate::ipvs::wire::{decode, encode};
-use crate::ipvs::{Info, Ipvs, IpvsError, ServerState, ServiceState, count};
+use crate::ipvs::{Info, Ipvs, IpvsError, ServerState, ServiceState, proc_ip_vs};
 use crate::nlattr;
 use crate::sys::file;
 use crate::sys::process::permission_hint::permission_hint;
@@ -186,9 +186,9 @@ impl Ipvs for Client {
         // A netlink dump takes ten times as long. The list only speeds up a load, so a failure is harmless.
         let Ok(listing) = file::open(LISTING) else { return Vec::new() };
         let lines = BufReader::new(listing).lines().map_while(Result::ok);
-        let names = lines.filter_map(|line| match count::parse(&line)? {
-            count::Line::Service(name) => Some(name),
-            count::Line::Server(..) => None,
+        let names = lines.filter_map(|line| match proc_ip_vs::parse(&line)? {
+            proc_ip_vs::Line::Service(name) => Some(name),
+            proc_ip_vs::Line::Server(..) => None,
         });
         names.map(|name| name.key_in(Family::Inet)).collect()
     }

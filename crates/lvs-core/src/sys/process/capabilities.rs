@@ -8,10 +8,6 @@ use caps::{CapSet, Capability, CapsHashSet};
 use nix::sys::prctl::{get_no_new_privs, set_no_new_privs};
 use nix::unistd::{geteuid, getuid};
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::drop_unneeded as give_up;
-
 /// The capabilities that a daemon keeps. NET_* are needed for packets, addresses and the IPVS table. SETUID, SETGID and
 /// KILL are needed for other users' scripts, CHOWN for their pipes, and DAC_READ_SEARCH for their private files.
 /// SYS_NICE and IPC_LOCK are needed for the real-time options.

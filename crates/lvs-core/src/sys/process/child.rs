@@ -17,12 +17,6 @@ use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::{Pid, getppid};
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    exit_descriptor as end, reset_sigchld as keep_statuses, reset_sigmask_and_scheduler as unburden,
-    terminate_with_parent as end_with_us,
-};
 use crate::sys::clock;
 use crate::sys::poll::{Event, Interest, Poll};
 use crate::sys::process::background_task::Background;

@@ -5,10 +5,6 @@ use std::fs;
 
 use nix::libc;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::drop_code_pages as let_go_of_program;
-
 /// Makes glibc shrink a heap as soon as its end is free. [`trim`] does this only for the main thread's heap. Each of the
 /// heaps that helper threads take turns to use would otherwise keep the size of the largest reload that it has served.
 ///

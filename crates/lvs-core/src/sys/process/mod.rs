@@ -1,7 +1,6 @@
 //! Child processes and threads, and this process's own limits, memory, priority and capabilities.
 
 pub mod background_task;
-pub mod c_main;
 pub mod capabilities;
 pub mod child;
 pub mod daemonize;
@@ -15,6 +14,3 @@ pub mod pid1_init;
 pub(crate) mod privileged_launcher;
 pub mod sched_mlock;
 pub(crate) mod thread;
-
-#[doc(hidden)]
-pub use crate::compat::process::*;

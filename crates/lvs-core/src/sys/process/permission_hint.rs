@@ -2,10 +2,6 @@
 
 use nix::unistd::geteuid;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::permission_hint as remedy;
-
 /// Returns a hint to append to a permission error. Root in a container or user namespace is not advised to become root.
 pub fn permission_hint() -> &'static str {
     hint_for(geteuid().is_root())

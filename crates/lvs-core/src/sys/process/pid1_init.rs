@@ -39,12 +39,6 @@ pub fn start() -> Option<u8> {
     status
 }
 
-/// Returns true if this daemon is a child of the `keepalived` command.
-#[deprecated(note = "pass a `Compatibility`")]
-pub fn is_supervised() -> bool {
-    SUPERVISED.load(Ordering::Relaxed)
-}
-
 /// Returns the compatibility that this daemon's parent selects, both before and after [`start`].
 pub(crate) fn compatibility() -> Compatibility {
     let is_supervised = SUPERVISED.load(Ordering::Relaxed) || env::var_os(SUPERVISOR_PID).is_some();

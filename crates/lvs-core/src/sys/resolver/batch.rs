@@ -11,9 +11,6 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::NamesByKey as Answers;
 use crate::ipvs::table::Protocol;
 use crate::sys::clock;
 use crate::time::Time;

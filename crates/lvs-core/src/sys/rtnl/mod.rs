@@ -24,9 +24,5 @@ pub use neighbour_table::NeighbourTable;
 pub use route::{Flow, Route, RouteKind};
 pub use route_monitor::DeletionMonitor;
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::DeletionMonitor as Losses;
-
 #[cfg(test)]
 mod tests;

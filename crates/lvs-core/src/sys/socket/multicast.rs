@@ -9,10 +9,6 @@ use std::time::Duration;
 use nix::sys::socket::{setsockopt, sockopt};
 use socket2::{Domain, InterfaceIndexOrAddress, SockRef, Socket, Type};
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::MulticastSender as Speaker;
-
 /// A send queue that does not drain within this time is stuck.
 const SEND_TIMEOUT: Duration = Duration::from_millis(10);
 

@@ -10,9 +10,6 @@ use nix::sys::socket::setsockopt;
 use nix::sys::socket::sockopt::IpBindAddressNoPort;
 use socket2::{Domain, Protocol, Socket, Type};
 
-#[doc(hidden)]
-#[deprecated]
-pub use self::{ConnectProgress as Begun, check_source as possible};
 use crate::addr::Endpoint;
 use crate::sys::clock;
 use crate::sys::ethernet::channel::PORTS;

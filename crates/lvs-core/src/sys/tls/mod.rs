@@ -4,7 +4,3 @@ mod client;
 mod openssl_loader;
 
 pub use client::{Context, Identity, Negotiated, Stream};
-
-#[doc(hidden)]
-#[deprecated]
-pub use self::Negotiated as Agreed;
