@@ -32,7 +32,7 @@ pub(crate) fn standard_input() -> Result<Vec<u8>, InputError> {
 }
 
 /// Reads `input` to its end, within the size limits.
-pub(crate) fn whole(mut input: impl Read) -> Result<Vec<u8>, InputError> {
+fn whole(mut input: impl Read) -> Result<Vec<u8>, InputError> {
     let (mut text, mut chunk) = (Vec::new(), Vec::new());
     let (mut number, mut start) = (1, 0);
     // JSON may be one line.

@@ -7,7 +7,7 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::os::fd::AsFd;
 
-use lvs_core::conf;
+use encoding_rs::UTF_8;
 use lvs_core::ipvs::load::Ops;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::rule::{self, Command};
@@ -17,11 +17,9 @@ use lvs_core::sys::resolver::System;
 use lvs_core::table_file::rule_lines::{
     MAX_BAD_LINES, MAX_LINE_BYTES, is_comment, long_line, too_many_bad_lines, words,
 };
-use lvs_core::text::lossy;
 use lvs_protocol::running_table::Store;
 use nix::sys::signal::Signal;
 
-use crate::formats::input_limits::whole;
 use crate::ipvsadm::exit_status::{ExitError, REFUSED, USAGE};
 use crate::ipvsadm::invocation::Invocation;
 use crate::ipvsadm::restore_queue::RestoreQueue;
@@ -97,23 +95,7 @@ struct Restore {
 }
 
 /// Applies the lines of `input` and returns the exit status.
-pub(crate) fn run(s: &mut Invocation, input: impl Input, execute: Execute) -> Result<u8, ExitError> {
-    lines(s, input, execute, false)
-}
-
-/// Returns true if input that starts with `first` is UTF-16 or has CR line endings, and must be converted first.
-fn needs_conversion(first: &[u8]) -> bool {
-    let cr = first.iter().position(|b| *b == b'\r').is_some_and(|at| at + 1 < first.len());
-    first.starts_with(b"\xff\xfe") || first.starts_with(b"\xfe\xff") || cr && !first.contains(&b'\n')
-}
-
-/// Implements [`run`]. `begun` is true if the encoding has already been checked.
-fn lines(
-    s: &mut Invocation,
-    mut input: impl Input,
-    execute: Execute,
-    mut begun: bool,
-) -> Result<u8, ExitError> {
+pub(crate) fn run(s: &mut Invocation, mut input: impl Input, execute: Execute) -> Result<u8, ExitError> {
     let mut restore = Restore {
         execute,
         pending: RestoreQueue::with_capacity(MAX_PENDING_ADDITIONS),
@@ -126,42 +108,35 @@ fn lines(
         ended: false,
     };
 
-    let mut buffer = vec![0; READ_BYTES];
-    let mut kept = 0;
+    let is_ipvsadm = s.program.emulates_ipvsadm();
+    let mut decoder = if is_ipvsadm { UTF_8.new_decoder_without_bom_handling() } else { UTF_8.new_decoder() };
+    let (mut buffer, mut text) = (vec![0; READ_BYTES], String::new());
     loop {
-        if kept == buffer.len() {
-            buffer.resize(kept * 2, 0);
+        let got = read(&mut input, &mut buffer)?;
+        let is_last = got == 0;
+        // With this much room, the decoder consumes all of its input.
+        text.reserve(decoder.max_utf8_buffer_length(got).unwrap_or_default());
+        let _ = decoder.decode_to_string(&buffer[..got], &mut text, is_last);
+        // Input without any LF may have CR line endings.
+        if is_last && restore.line == 0 && !is_ipvsadm {
+            text = text.replace('\r', "\n");
         }
-        let got = read(&mut input, &mut buffer[kept..])?;
-        let end = kept + got;
-        let mut start = 0;
 
-        if !begun && !s.program.emulates_ipvsadm() {
-            let first = &buffer[..end];
-            if needs_conversion(first) {
-                let all = whole(first.chain(&mut input)).map_err(|e| ExitError::new(USAGE, e.to_string()))?;
-                return lines(s, conf::decode(&all).as_bytes(), execute, true);
+        // The last line may lack its newline.
+        let complete = if is_last { text.len() } else { text.rfind('\n').map_or(0, |at| at + 1) };
+        for line in text[..complete].split_terminator('\n') {
+            restore.line(s, line)?;
+            if restore.ended {
+                break;
             }
-            start = if first.starts_with(b"\xef\xbb\xbf") { 3 } else { 0 };
         }
-        begun = true;
-
-        while let Some(len) = buffer[start..end].iter().position(|b| *b == b'\n').filter(|_| !restore.ended) {
-            restore.line(s, &buffer[start..start + len])?;
-            start += len + 1;
-        }
-        if got == 0 || restore.ended {
-            if !restore.ended {
-                // The last line may lack its newline.
-                restore.line(s, &buffer[start..end])?;
-            }
+        if is_last || restore.ended {
             restore.send(s);
             return Ok(restore.status(s));
         }
 
-        buffer.copy_within(start..end, 0);
-        kept = end - start;
-        if kept > MAX_LINE_BYTES {
+        text.drain(..complete);
+        if text.len() > MAX_LINE_BYTES {
             restore.send(s);
             return Err(ExitError::new(USAGE, long_line(restore.line + 1)));
         }
@@ -185,20 +160,19 @@ fn unreadable(error: &io::Error) -> ExitError {
 }
 
 impl Restore {
-    fn line(&mut self, s: &mut Invocation, bytes: &[u8]) -> Result<(), ExitError> {
+    fn line(&mut self, s: &mut Invocation, text: &str) -> Result<(), ExitError> {
         self.line += 1;
-        let text = lossy(bytes);
         let exceeds_c_limits =
-            s.program.emulates_ipvsadm() && (bytes.len() > MAX_WORD_BYTES || bytes.contains(&0));
-        let command = match rule::saved_server(&text) {
+            s.program.emulates_ipvsadm() && (text.len() > MAX_WORD_BYTES || text.contains('\0'));
+        let command = match rule::saved_server(text) {
             Some(op) if !exceeds_c_limits => Ok((Command::Op(op), Vec::new())),
-            _ if (!s.program.emulates_ipvsadm() && is_comment(&text)) || words(&text).next().is_none() => {
+            _ if (!s.program.emulates_ipvsadm() && is_comment(text)) || words(text).next().is_none() => {
                 return Ok(());
             }
-            _ if exceeds_c_limits => rule::parse_with_dropped(words_with_c_limits(&text), &System),
-            _ if s.program.emulates_ipvsadm() => rule::parse_with_dropped(words(&text), &System),
+            _ if exceeds_c_limits => rule::parse_with_dropped(words_with_c_limits(text), &System),
+            _ if s.program.emulates_ipvsadm() => rule::parse_with_dropped(words(text), &System),
             _ => {
-                let after_name = words(&text).skip_while(|word| *word == s.program.name());
+                let after_name = words(text).skip_while(|word| *word == s.program.name());
                 rule::parse_with_dropped(after_name.take_while(|word| !is_comment(word)), &System)
             }
         };

@@ -89,6 +89,8 @@ fn encodings_and_line_endings_are_accepted() {
     for bytes in [
         text.as_bytes().to_vec(),
         ["\u{feff}", text].concat().into_bytes(),
+        // A comment in GBK, which is not valid UTF-8.
+        [b"# \xd6\xf7\xbb\xfa\n", text.as_bytes()].concat(),
         utf16(u16::to_le_bytes),
         utf16(u16::to_be_bytes),
         text.replace('\n', "\r\n").into_bytes(),
