@@ -8,6 +8,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::{Duration, UNIX_EPOCH};
 
+use httparse::{EMPTY_HEADER, Header, Request, Status};
 use httpdate::fmt_http_date;
 use socket2::{Domain, Socket, Type};
 
@@ -112,27 +113,45 @@ impl AsFd for MetricsServer {
 /// The size limit for an HTTP request line and headers. It leaves room for the cookies and tokens that a proxy adds.
 const MAX_HEAD_BYTES: usize = 32 << 10;
 const PATH: &str = "/metrics";
+const BAD_REQUEST: &str = "400 Bad Request";
 
-/// Returns the length of the request head without its final empty line, once it is complete or too long.
+/// Returns the length of the request head once it is complete, invalid or too long.
 fn head(sent: &[u8]) -> Option<usize> {
-    // Empty lines before a request are ignored (RFC 9112, 2.2).
-    let begin = sent.iter().position(|byte| !matches!(byte, b'\r' | b'\n')).unwrap_or(sent.len());
-    let rest = &sent[begin..];
-    let ends = |end: &[u8]| rest.windows(end.len()).position(|bytes| bytes == end);
-    let end = [ends(b"\n\r\n"), ends(b"\n\n")].into_iter().flatten().min();
-    end.map(|end| begin + end).or_else(|| (sent.len() > MAX_HEAD_BYTES).then_some(sent.len()))
+    match Request::new(&mut header_slots(sent)).parse(sent) {
+        Ok(Status::Complete(length)) => Some(length),
+        Ok(Status::Partial) if sent.len() <= MAX_HEAD_BYTES => None,
+        _ => Some(sent.len()),
+    }
+}
+
+/// Returns room for as many headers as `head` has lines.
+fn header_slots(head: &[u8]) -> Vec<Header<'_>> {
+    vec![EMPTY_HEADER; head.iter().filter(|byte| **byte == b'\n').count()]
 }
 
 /// Builds the response to a request. `text` holds the metrics, and `now` is the Unix time.
 fn answer(head: &[u8], text: &str, now: Duration) -> String {
-    let head = String::from_utf8_lossy(head);
-    let method = head.trim_start().split(' ').next().unwrap_or_default();
-    let (status, more, body) = match validate(&head) {
+    let mut headers = header_slots(head);
+    let mut request = Request::new(&mut headers);
+    let verdict = match request.parse(head) {
+        _ if head.len() > MAX_HEAD_BYTES => Err((
+            "431 Request Header Fields Too Large",
+            "",
+            "the head of the request is longer than 32 KiB\n",
+        )),
+        Ok(Status::Complete(_)) => validate(&request),
+        Err(httparse::Error::Version) => Err(("505 HTTP Version Not Supported", "", "only HTTP/1\n")),
+        Err(httparse::Error::HeaderName | httparse::Error::HeaderValue) => {
+            Err((BAD_REQUEST, "", "a line of the head is not NAME: VALUE\n"))
+        }
+        _ => Err((BAD_REQUEST, "", "not HTTP/1\n")),
+    };
+    let (status, more, body) = match verdict {
         Ok(()) => ("200 OK", "", text),
         Err(error) => error,
     };
     let (length, date) = (body.len(), fmt_http_date(UNIX_EPOCH + now));
-    let body = if method == "HEAD" { "" } else { body };
+    let body = if request.method == Some("HEAD") { "" } else { body };
     format!(
         "HTTP/1.1 {status}\r\nDate: {date}\r\nContent-Type: text/plain; version=0.0.4; charset=utf-8\r\n\
          Content-Length: {length}\r\n{more}Connection: close\r\n\r\n{body}"
@@ -143,39 +162,16 @@ fn answer(head: &[u8], text: &str, now: Duration) -> String {
 type ErrorResponse = (&'static str, &'static str, &'static str);
 
 /// Checks that the request is a valid GET or HEAD of the metrics path.
-fn validate(head: &str) -> Result<(), ErrorResponse> {
-    let bad = |why| Err(("400 Bad Request", "", why));
-    if head.len() > MAX_HEAD_BYTES {
-        return Err((
-            "431 Request Header Fields Too Large",
-            "",
-            "the head of the request is longer than 32 KiB\n",
-        ));
+fn validate(request: &Request<'_, '_>) -> Result<(), ErrorResponse> {
+    let hosts = request.headers.iter().filter(|header| header.name.eq_ignore_ascii_case("host")).count();
+    let is_http_1_0 = request.version == Some(0);
+    if hosts > 1 || (hosts == 0 && !is_http_1_0) {
+        return Err((BAD_REQUEST, "", "one Host is needed\n"));
     }
-    // The head ends before the line feed of its last line.
-    let mut lines = head.trim_start().trim_end_matches('\r').lines();
-    let words: Vec<&str> = lines.next().unwrap_or_default().split(' ').collect();
-    let [method, target, version] = words[..] else { return bad("not HTTP/1\n") };
-    match version.strip_prefix("HTTP/").map(str::as_bytes) {
-        Some([b'1', b'.', minor]) if minor.is_ascii_digit() => {}
-        Some([major, b'.', minor]) if major.is_ascii_digit() && minor.is_ascii_digit() => {
-            return Err(("505 HTTP Version Not Supported", "", "only HTTP/1\n"));
-        }
-        _ => return bad("not HTTP/1\n"),
-    }
-    let names: Option<Vec<&str>> = lines.map(|line| line.split_once(':').map(|(name, _)| name)).collect();
-    let Some(names) = names.filter(|names| names.iter().all(|name| is_token(name))) else {
-        return bad("a line of the head is not NAME: VALUE\n");
-    };
-    let hosts = names.iter().filter(|name| name.eq_ignore_ascii_case("host")).count();
-    if hosts > 1 || (hosts == 0 && version != "HTTP/1.0") {
-        return bad("one Host is needed\n");
-    }
-    match method {
-        "GET" | "HEAD" if path(target) == PATH => Ok(()),
-        "GET" | "HEAD" => Err(("404 Not Found", "", "the metrics are at /metrics\n")),
-        _ if is_token(method) => Err(("405 Method Not Allowed", "Allow: GET, HEAD\r\n", "only GET\n")),
-        _ => bad("not HTTP/1\n"),
+    match request.method {
+        Some("GET" | "HEAD") if request.path.map(path) == Some(PATH) => Ok(()),
+        Some("GET" | "HEAD") => Err(("404 Not Found", "", "the metrics are at /metrics\n")),
+        _ => Err(("405 Method Not Allowed", "Allow: GET, HEAD\r\n", "only GET\n")),
     }
 }
 
@@ -184,11 +180,6 @@ fn path(target: &str) -> &str {
     let absolute = target.split_once("://").filter(|(scheme, _)| scheme.eq_ignore_ascii_case("http"));
     let path = absolute.map_or(target, |(_, rest)| rest.find('/').map_or("/", |at| &rest[at..]));
     path.split('?').next().unwrap_or_default()
-}
-
-/// Returns true if `text` is an HTTP token, as methods and header names must be.
-fn is_token(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&b))
 }
 
 #[cfg(test)]
@@ -241,8 +232,13 @@ mod tests {
         drop(idle);
     }
 
+    /// Returns the response to a request head, which lacks its final empty line.
+    fn respond(head: &str) -> String {
+        answer(format!("{head}\r\n\r\n").as_bytes(), "up 1\n", Duration::from_secs(784_111_777))
+    }
+
     fn status_line(head: &str) -> String {
-        answer(head.as_bytes(), "up 1\n", Duration::ZERO).lines().next().unwrap_or_default().to_owned()
+        respond(head).lines().next().unwrap_or_default().to_owned()
     }
 
     #[test]
@@ -250,7 +246,7 @@ mod tests {
         for good in [
             "GET /metrics HTTP/1.1\r\nHost: x",
             "GET /metrics?name=up HTTP/1.0",
-            "GET /metrics HTTP/1.0\r",
+            &format!("GET /metrics HTTP/1.0{}", "\r\nX: 1".repeat(1000)),
             "\r\nHEAD http://10.0.0.1:9112/metrics HTTP/1.1\r\nhost:",
             "GET HTTP://x/metrics?a HTTP/1.1\nHost: x\nCookie: a:b",
         ] {
@@ -259,14 +255,15 @@ mod tests {
         for other in ["/", "http://x", "/metrics/", "x://y/metrics"] {
             assert_eq!(status_line(&format!("GET {other} HTTP/1.0")), "HTTP/1.1 404 Not Found", "{other}");
         }
-        assert_eq!(status_line("GET /metrics HTTP/2.0"), "HTTP/1.1 505 HTTP Version Not Supported");
+        for other in ["GET /metrics HTTP/2.0", "GET /metrics SPDY/3"] {
+            assert_eq!(status_line(other), "HTTP/1.1 505 HTTP Version Not Supported", "{other}");
+        }
         let long = format!("GET /metrics HTTP/1.1\r\nHost: x\r\nX: {}", "x".repeat(MAX_HEAD_BYTES));
         assert_eq!(status_line(&long), "HTTP/1.1 431 Request Header Fields Too Large");
         for wrong in [
             "",
             "status",
             "GET /metrics",
-            "GET /metrics SPDY/3",
             "GET  /metrics HTTP/1.1\r\nHost: x",
             "GET /metrics HTTP/1.1",
             "GET /metrics HTTP/1.1\r\nHost: x\r\nHost: y",
@@ -280,7 +277,6 @@ mod tests {
 
     #[test]
     fn head_response_equals_get_without_body() {
-        let respond = |line: &str| answer(line.as_bytes(), "up 1\n", Duration::from_secs(784_111_777));
         let head = "HTTP/1.1 200 OK\r\nDate: Sun, 06 Nov 1994 08:49:37 GMT\r\n\
                     Content-Type: text/plain; version=0.0.4; charset=utf-8\r\nContent-Length: 5\r\nConnection: close\r\n\r\n";
         assert_eq!(respond("GET /metrics HTTP/1.0"), format!("{head}up 1\n"));
@@ -293,11 +289,12 @@ mod tests {
     }
 
     #[test]
-    fn head_ends_at_empty_line_or_size_limit() {
+    fn head_ends_at_empty_line_error_or_size_limit() {
         assert_eq!(head(b"GET / HTTP/1.1\r\n"), None);
         assert_eq!(head(b"\r\n\r\n"), None);
-        assert_eq!(head(b"\r\nGET /\r\n\r\nmore"), Some(8));
-        assert_eq!(head(b"GET /\n\nmore"), Some(5));
+        assert_eq!(head(b"\r\nGET / HTTP/1.0\r\n\r\nmore"), Some(20));
+        assert_eq!(head(b"GET / HTTP/1.0\n\nmore"), Some(16));
+        assert_eq!(head(b"GET /\n"), Some(6));
         assert_eq!(head(&vec![b'x'; MAX_HEAD_BYTES + 1]), Some(MAX_HEAD_BYTES + 1));
     }
 }

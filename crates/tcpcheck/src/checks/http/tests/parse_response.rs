@@ -47,6 +47,13 @@ fn malformed_headers_are_tolerated() {
 }
 
 #[test]
+fn unusual_status_lines_are_tolerated() {
+    for line in ["HTTP/2 200", "HTTP/1.2 200 OK", "HTTP/1.1 200OK", "HTTP/1.1 200\tOK"] {
+        assert_eq!(validated(&page(|_| {}), &format!("{line}\r\n\r\n")), Ok(()), "{line:?}");
+    }
+}
+
+#[test]
 fn non_http_input_is_an_error() {
     for bytes in
         [&b"SSH-2.0-OpenSSH\r\n"[..], b"SSH", b"\0\0\0", b"HTTP/1.1\r\n\r\n", b"HTTP/1.1  200 OK\r\n\r\n"]
