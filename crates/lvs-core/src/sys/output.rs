@@ -1,6 +1,8 @@
 //! Standard output and standard error. All commands print through this module, so that text from files, the network or
 //! scripts cannot send control sequences to the terminal.
 
+use std::env;
+use std::ffi::OsString;
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Stderr, Stdout, Write};
 use std::os::fd::{AsFd, BorrowedFd};
@@ -37,14 +39,21 @@ pub fn print(text: &str) -> io::Result<()> {
     }
 }
 
-/// Like [`print()`], and colours findings on a terminal unless `NO_COLOR` is set.
+/// Returns true if standard output is a terminal, unless `NO_COLOR` is set to a non-empty value or `TERM` is `dumb`.
+pub fn use_color() -> bool {
+    io::stdout().is_terminal() && allows_color(env::var_os("NO_COLOR"), env::var_os("TERM"))
+}
+
+fn allows_color(no_color: Option<OsString>, term: Option<OsString>) -> bool {
+    no_color.is_none_or(|value| value.is_empty()) && term.is_none_or(|term| term != "dumb")
+}
+
+/// Like [`print()`], and colors findings if [`use_color`] returns true.
 ///
 /// # Errors
 /// See [`print()`].
 pub fn print_findings(text: &str) -> io::Result<()> {
-    let no_colour = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-    let dumb = std::env::var_os("TERM").is_none_or(|value| value == "dumb");
-    if no_colour || dumb || !io::stdout().is_terminal() {
+    if !use_color() {
         return print(text);
     }
     // Escape first, so that only the colour sequences reach the terminal.
@@ -150,6 +159,20 @@ impl<W: AsFd> AsFd for Output<W> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_color_and_dumb_terminals_disable_color() {
+        for (no_color, term, expected) in [
+            (None, Some("xterm"), true),
+            (None, None, true),
+            (Some(""), Some("xterm"), true),
+            (Some("1"), Some("xterm"), false),
+            (None, Some("dumb"), false),
+        ] {
+            let allowed = allows_color(no_color.map(Into::into), term.map(Into::into));
+            assert_eq!(allowed, expected, "{no_color:?} {term:?}");
+        }
+    }
 
     #[test]
     fn escaping_keeps_json_valid() {

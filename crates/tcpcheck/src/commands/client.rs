@@ -9,7 +9,7 @@ use clap::Args;
 use lvs_core::conf::schema::Tool;
 use lvs_core::internal::sleep;
 use lvs_core::runtime::cli::{Candidate, typed_option_value};
-use lvs_core::sys::output::{Results, print_error, stdout};
+use lvs_core::sys::output::{Results, print_error, stdout, use_color};
 use lvs_protocol::tcpcheck::{Client, Request, Server, WARNING_PREFIX};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -83,9 +83,8 @@ pub(crate) fn status(args: &StatusArgs) -> anyhow::Result<u8> {
             status.config.iter_mut().for_each(|config| config.compare_with_disk(Tool::Tcpcheck));
             Results::print(&(serde_json::to_string_pretty(&status)? + "\n"));
         } else if on_terminal {
-            let color = status_terminal::use_color(|name| std::env::var_os(name));
             // `print` would escape the color codes. The renderer escapes the text itself.
-            Results::draw(&status_terminal::render(&status, color));
+            Results::draw(&status_terminal::render(&status, use_color()));
         } else {
             Results::print(&status_plain::render(&status));
         }

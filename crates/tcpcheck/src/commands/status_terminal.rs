@@ -1,7 +1,5 @@
 //! The output of `tcpcheck status` on a terminal: a colored table of at most 80 columns with health and connections.
 
-use std::ffi::OsString;
-
 use lvs_core::text::{plain, wrap};
 use lvs_protocol::tcpcheck::{Server, Service, Status};
 
@@ -19,11 +17,6 @@ const DIM: &str = "2";
 const RED: &str = "1;31";
 const GREEN: &str = "32";
 const YELLOW: &str = "33";
-
-/// Returns true unless `NO_COLOR` is set to a non-empty value or `TERM` is `dumb`.
-pub(super) fn use_color(env: impl Fn(&str) -> Option<OsString>) -> bool {
-    env("NO_COLOR").is_none_or(|value| value.is_empty()) && env("TERM").is_none_or(|term| term != "dumb")
-}
 
 /// Formats the status for a terminal. Control characters in names and error messages are escaped.
 pub(super) fn render(status: &Status, color: bool) -> String {
@@ -196,14 +189,6 @@ mod tests {
         assert!(colored.contains("\x1b[1;31mDOWN"), "{colored:?}");
         let strip = |text: String, style| text.replace(&format!("\x1b[{style}m"), "");
         assert_eq!([BOLD, DIM, RED, GREEN, YELLOW, "0"].into_iter().fold(colored, strip), SAMPLE);
-    }
-
-    #[test]
-    fn no_color_and_dumb_terminals_disable_color() {
-        let with = |name: &str, value: &str| use_color(|asked| (asked == name).then(|| value.into()));
-        let cases =
-            [with("TERM", "xterm"), with("NO_COLOR", ""), with("NO_COLOR", "1"), with("TERM", "dumb")];
-        assert_eq!(cases, [true, true, false, false]);
     }
 
     #[test]

@@ -14,7 +14,7 @@ use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::cli::{Wait, parse};
 use lvs_core::sys::clock;
-use lvs_core::sys::output::{Results, stdout};
+use lvs_core::sys::output::{Results, stdout, use_color};
 use lvs_core::sys::poll::Poll;
 use lvs_protocol::help::for_completion;
 use lvs_protocol::vrrpd::control_protocol::Command;
@@ -88,7 +88,6 @@ fn status(socket: &str, json: bool, watch: bool) -> ExitCode {
 
 fn show_status(socket: &str, json: bool, watch: bool) -> Result<()> {
     let is_terminal = stdout().as_fd().is_terminal();
-    let color = status_terminal::use_color(|name| std::env::var_os(name));
     let mut poll = watch.then(Poll::new).transpose().context("cannot create a timer")?;
     let clear = if watch { CLEAR } else { "" };
     let mut next = clock::now();
@@ -99,7 +98,7 @@ fn show_status(socket: &str, json: bool, watch: bool) -> Result<()> {
             Results::print(&(serde_json::to_string(&report)? + "\n"));
         } else if is_terminal {
             // `print` would escape the color codes. The renderer has escaped everything else.
-            Results::draw(&format!("{clear}{}", status_terminal::render(&report, color)));
+            Results::draw(&format!("{clear}{}", status_terminal::render(&report, use_color())));
         } else {
             Results::print(&status_text::render(&report));
         }

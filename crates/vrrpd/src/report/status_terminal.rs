@@ -1,7 +1,5 @@
 //! Formats `vrrpd status` for a terminal: the plain text, wrapped to 80 columns and optionally colored.
 
-use std::ffi::OsString;
-
 use lvs_core::text::{printable, wrap};
 use lvs_protocol::vrrpd::Report;
 
@@ -17,11 +15,6 @@ const RED: &str = "1;31";
 const GREEN: &str = "1;32";
 const YELLOW: &str = "1;33";
 const CYAN: &str = "1;36";
-
-/// Returns true unless `NO_COLOR` is set to a non-empty value, or `TERM` is unset or `dumb`.
-pub fn use_color(env: impl Fn(&str) -> Option<OsString>) -> bool {
-    env("NO_COLOR").is_none_or(|value| value.is_empty()) && env("TERM").is_some_and(|term| term != "dumb")
-}
 
 /// Formats a report for a terminal. Control characters in names and script output are escaped.
 pub fn render(report: &Report, color: bool) -> String {
@@ -127,16 +120,5 @@ connection sync on ens192: unconfirmed
         }
         let strip = |text: String, code: &&str| text.replace(&format!("\x1b[{code}m"), "");
         assert_eq!([RED, GREEN, YELLOW, "0"].iter().fold(colored, strip), render(&report, false));
-    }
-
-    #[test]
-    fn no_color_and_dumb_terminals_disable_color() {
-        let with = |term: &str, no_color: Option<&str>| {
-            use_color(|name| if name == "TERM" { Some(term.into()) } else { no_color.map(Into::into) })
-        };
-        assert!(with("xterm", None));
-        assert!(with("xterm", Some("")));
-        assert!(!with("xterm", Some("1")));
-        assert!(!with("dumb", None));
     }
 }
