@@ -3,9 +3,8 @@
 use std::convert::identity;
 
 use clap::Command;
-use lvs_core::sys::output::{stderr, stdout};
-use lvs_core::sys::terminal;
 use lvs_core::text::wrap;
+use terminal_size::{Width, terminal_size};
 
 /// The width of the help in a pipe and on a wide terminal.
 pub const MAX_COLUMNS: usize = 100;
@@ -75,9 +74,8 @@ pub fn hide_globals(command: Command, name: &str, ids: &[&str]) -> Command {
 
 /// Returns the width at which clap wraps the rest of the help.
 fn columns() -> usize {
-    let size = terminal::size(stdout()).or(terminal::size(stderr())).or(terminal::size(std::io::stdin()));
-    let columns = match size {
-        Some((columns, _)) => Some(usize::from(columns)),
+    let columns = match terminal_size() {
+        Some((Width(columns), _)) => Some(usize::from(columns)),
         None => std::env::var("COLUMNS").ok().and_then(|text| text.parse().ok()),
     };
     columns.unwrap_or(MAX_COLUMNS).min(MAX_COLUMNS)

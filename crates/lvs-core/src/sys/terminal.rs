@@ -1,18 +1,14 @@
 //! Terminal size, full-screen mode and unbuffered key input.
-#![allow(unsafe_code)]
 
 use std::io::{self, Write};
-use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::os::fd::{AsFd, OwnedFd};
 
-use nix::libc;
 use nix::sys::termios::{LocalFlags, SetArg, SpecialCharacterIndices, Termios, tcgetattr, tcsetattr};
+use terminal_size::{Height, Width, terminal_size_of};
 
 /// Returns the columns and rows of the terminal at `fd`, or `None` if it is not a terminal or its size is unknown.
 pub fn size(fd: impl AsFd) -> Option<(u16, u16)> {
-    let mut size = libc::winsize { ws_row: 0, ws_col: 0, ws_xpixel: 0, ws_ypixel: 0 };
-    // SAFETY: the descriptor is open, and the pointer refers to a valid winsize.
-    let result = unsafe { libc::ioctl(fd.as_fd().as_raw_fd(), libc::TIOCGWINSZ, &raw mut size) };
-    (result == 0 && size.ws_col > 0 && size.ws_row > 0).then_some((size.ws_col, size.ws_row))
+    terminal_size_of(fd).map(|(Width(columns), Height(rows))| (columns, rows))
 }
 
 /// A terminal in full-screen mode, with unbuffered key input and no echo.
