@@ -5,11 +5,9 @@ use std::collections::HashMap;
 use std::ffi::{CStr, CString, c_int};
 use std::hash::Hash;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
-use std::ptr;
 use std::sync::{LazyLock, Mutex};
 
 use nix::libc;
-use nix::sys::socket::{SockaddrLike, SockaddrStorage};
 
 use crate::ipvs::table::Protocol;
 use crate::rule;
@@ -73,24 +71,8 @@ pub(super) fn addresses(name: &str) -> Vec<Ipv4Addr> {
 
 /// Returns the name of an address. Blocks on the resolver.
 pub(super) fn host_name(addr: IpAddr) -> Option<String> {
-    const MAX_NAME_BYTES: libc::socklen_t = 1025;
-    let addr = SockaddrStorage::from(SocketAddr::new(addr, 0));
-    let mut name = [0u8; MAX_NAME_BYTES as usize];
-    // SAFETY: the address and the buffer are valid for the given lengths. The service buffer is null with length 0.
-    let error = unsafe {
-        let buffer = name.as_mut_ptr().cast();
-        libc::getnameinfo(
-            addr.as_ptr(),
-            addr.len(),
-            buffer,
-            MAX_NAME_BYTES,
-            ptr::null_mut(),
-            0,
-            libc::NI_NAMEREQD,
-        )
-    };
-    let name = CStr::from_bytes_until_nul(&name).ok()?;
-    (error == 0).then(|| name.to_string_lossy().into_owned())
+    let flags = libc::NI_NAMEREQD | libc::NI_NUMERICSERV;
+    dns_lookup::getnameinfo(&SocketAddr::new(addr, 0), flags).ok().map(|(host, _)| host)
 }
 
 fn protocol_name(protocol: Protocol) -> &'static CStr {
