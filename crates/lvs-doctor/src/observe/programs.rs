@@ -5,6 +5,7 @@ use std::path::Path;
 
 use caps::{CapSet, Capability};
 use lvs_core::sys::process::discovery;
+use lvs_core::sys::process::proc_fs::{ProcFs, Stat};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Process {
@@ -15,13 +16,12 @@ pub(crate) struct Process {
 }
 
 pub(crate) fn processes() -> Vec<Process> {
-    let entries = fs::read_dir("/proc/").into_iter().flatten().flatten();
-    let process = |pid: u32| {
-        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-        let (name, rest) = stat.split_once('(')?.1.rsplit_once(") ")?;
-        Some(Process { pid, name: name.to_owned(), is_stopped: rest.starts_with('T') })
+    let proc = ProcFs::default();
+    let process = |pid| {
+        let Stat { name, state } = proc.stat(pid)?;
+        Some(Process { pid, name, is_stopped: state == 'T' })
     };
-    entries.filter_map(|entry| process(entry.file_name().to_str()?.parse().ok()?)).collect()
+    proc.pids().into_iter().filter_map(process).collect()
 }
 
 /// The availability of CAP_NET_ADMIN and CAP_NET_RAW, which the daemons need.
@@ -73,7 +73,7 @@ pub(crate) fn daemons(name: &'static str) -> Vec<(u32, Vec<String>)> {
 
 /// Returns the command line of a process, without the program.
 pub(super) fn arguments(pid: u32) -> Vec<String> {
-    let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+    let line = ProcFs::default().read(pid, "cmdline");
     String::from_utf8_lossy(&line).split('\0').skip(1).map(str::to_owned).collect()
 }
 

@@ -2,31 +2,31 @@
 
 use std::fs;
 use std::io::ErrorKind;
-use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
 
 use caps::Capability;
 
 use super::deployment::Deployment;
+use super::proc_fs::ProcFs;
 
 /// Returns the name and PID of each process that may configure this network and whose name starts with one of `names`, as
 /// `keepalived_vrrp` does. Unprivileged processes are ignored, because any user can choose a process name.
 pub fn running(names: &[&'static str]) -> Vec<(&'static str, u32)> {
-    let Ok(processes) = fs::read_dir("/proc") else { return Vec::new() };
+    let proc = ProcFs::default();
     let mut found: Vec<_> =
-        processes.filter_map(|process| matching_process(&process.ok()?.path(), names)).collect();
+        proc.pids().into_iter().filter_map(|pid| Some((matching_name(&proc, pid, names)?, pid))).collect();
     found.sort_unstable();
     found
 }
 
 /// Returns true if root runs a process with exactly this name in this network namespace.
 pub(super) fn runs_as_root(name: &str) -> bool {
-    let is_match = |process: &Path| {
-        let read = |what| fs::read_to_string(process.join(what)).unwrap_or_default();
-        read("comm").trim_end() == name && read("status").contains("\nUid:\t0\t0\t") && shares_netns(process)
-    };
-    fs::read_dir("/proc").is_ok_and(|processes| processes.flatten().any(|process| is_match(&process.path())))
+    let proc = ProcFs::default();
+    proc.pids().into_iter().any(|pid| {
+        proc.read(pid, "comm").trim_ascii_end() == name.as_bytes()
+            && status(&proc, pid).contains("\nUid:\t0\t0\t")
+            && shares_netns(pid)
+    })
 }
 
 /// Returns a hint on starting the daemon `unit` in the way that this host uses; see [`Deployment`].
@@ -34,21 +34,21 @@ pub fn how_to_start(unit: &str) -> String {
     Deployment::detect().start_hint(unit)
 }
 
-/// Returns the matching name and the PID of a privileged process in this network namespace.
-fn matching_process(process: &Path, names: &[&'static str]) -> Option<(&'static str, u32)> {
-    // Skip the entries of /proc that are not processes.
-    let number = process.file_name().filter(|name| name.as_bytes()[0].is_ascii_digit())?;
-    let comm = fs::read_to_string(process.join("comm")).ok()?;
-    let name = *names.iter().find(|name| comm.starts_with(**name))?;
-    Some((name, number.to_str()?.parse().ok()?)).filter(|_| shares_netns(process) && is_privileged(process))
+/// Returns the matching name of a privileged process in this network namespace.
+fn matching_name(proc: &ProcFs, pid: u32, names: &[&'static str]) -> Option<&'static str> {
+    let comm = proc.read(pid, "comm");
+    let name = *names.iter().find(|name| comm.starts_with(name.as_bytes()))?;
+    (shares_netns(pid) && is_privileged(proc, pid)).then_some(name)
 }
 
-fn is_privileged(process: &Path) -> bool {
+fn is_privileged(proc: &ProcFs, pid: u32) -> bool {
     // Capabilities in another user namespace give no control over this network.
-    let uid_map = |process: &Path| fs::read(process.join("uid_map")).ok();
-    uid_map(process) == uid_map(Path::new("/proc/self"))
-        && fs::read(process.join("status"))
-            .is_ok_and(|status| has_net_admin(&String::from_utf8_lossy(&status)))
+    proc.read(pid, "uid_map") == fs::read("/proc/self/uid_map").unwrap_or_default()
+        && has_net_admin(&status(proc, pid))
+}
+
+fn status(proc: &ProcFs, pid: u32) -> String {
+    String::from_utf8_lossy(&proc.read(pid, "status")).into_owned()
 }
 
 /// Returns true if `/proc/PID/status` shows CAP_NET_ADMIN. Setuid programs do not count: users can start them under any name.
@@ -62,10 +62,9 @@ fn has_net_admin(status: &str) -> bool {
 
 /// Returns true if the process is in this network namespace, or if permissions prevent finding out. An exited process
 /// has no namespace.
-fn shares_netns(process: &Path) -> bool {
-    let namespace =
-        |process: &Path| fs::metadata(process.join("ns/net")).map(|meta| (meta.dev(), meta.ino()));
-    match (namespace(process), namespace(Path::new("/proc/self"))) {
+fn shares_netns(pid: u32) -> bool {
+    let namespace = |link: &str| fs::metadata(link).map(|meta| (meta.dev(), meta.ino()));
+    match (namespace(&format!("/proc/{pid}/ns/net")), namespace("/proc/self/ns/net")) {
         (Ok(its), Ok(ours)) => its == ours,
         (Err(e), _) => e.kind() != ErrorKind::NotFound,
         (_, Err(_)) => true,

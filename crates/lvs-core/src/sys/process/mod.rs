@@ -12,5 +12,6 @@ pub(crate) mod memory_budget;
 pub mod permission_hint;
 pub mod pid1_init;
 pub(crate) mod privileged_launcher;
+pub mod proc_fs;
 pub mod sched_mlock;
 pub(crate) mod thread;

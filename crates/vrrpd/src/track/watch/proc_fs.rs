@@ -3,8 +3,8 @@
 //! Reading a command line accesses the memory of its process, so it blocks while that process holds its memory map lock.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
+
+use lvs_core::sys::process::proc_fs::ProcFs;
 
 use crate::track::process_rules::Pattern;
 
@@ -17,45 +17,21 @@ pub(crate) enum ScanScope {
     Only(BTreeSet<u32>),
 }
 
-/// Returns the PIDs that match each pattern.
-pub(crate) fn scan(proc: &Path, patterns: &[Pattern], scope: &ScanScope) -> Vec<BTreeSet<u32>> {
+/// Returns the PIDs that match each pattern. Zombies do not count.
+pub(crate) fn scan(proc: &ProcFs, patterns: &[Pattern], scope: &ScanScope) -> Vec<BTreeSet<u32>> {
     let mut found = vec![BTreeSet::new(); patterns.len()];
     let pids = match scope {
-        ScanScope::All => pids(proc),
+        ScanScope::All => proc.pids(),
         ScanScope::Only(pids) => pids.iter().copied().collect(),
     };
     for pid in pids {
-        let Some(name) = name(proc, pid) else { continue };
+        let Some(stat) = proc.stat(pid).filter(|stat| !matches!(stat.state, 'Z' | 'X')) else { continue };
         for (pattern, found) in patterns.iter().zip(&mut found) {
-            if process_matches(proc, pid, &name, pattern) {
+            let line = if pattern.needs_command_line() { proc.read(pid, "cmdline") } else { Vec::new() };
+            if pattern.matches(&stat.name, &line) {
                 found.insert(pid);
             }
         }
     }
     found
-}
-
-fn process_matches(proc: &Path, pid: u32, name: &str, pattern: &Pattern) -> bool {
-    let line = if pattern.needs_command_line() {
-        fs::read(proc.join(format!("{pid}/cmdline"))).unwrap_or_default()
-    } else {
-        Vec::new()
-    };
-    pattern.matches(name, &line)
-}
-
-/// Returns the name from `/proc/PID/stat`, or `None` if the process is gone or a zombie.
-fn name(proc: &Path, pid: u32) -> Option<String> {
-    let bytes = fs::read(proc.join(format!("{pid}/stat"))).ok()?;
-    let text = String::from_utf8_lossy(&bytes);
-    // `PID (NAME) STATE ...`; the name itself can hold parentheses.
-    let (open, close) = (text.find('(')?, text.rfind(')')?);
-    let state = text.get(close + 2..)?.chars().next()?;
-    let name = text.get(open + 1..close)?.to_owned();
-    (!matches!(state, 'Z' | 'X')).then_some(name)
-}
-
-fn pids(proc: &Path) -> Vec<u32> {
-    let entries = fs::read_dir(proc).into_iter().flatten().flatten();
-    entries.filter_map(|e| e.file_name().to_str()?.parse().ok()).collect()
 }

@@ -9,13 +9,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::path::PathBuf;
 use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
 
 use lvs_core::conf::model::TrackProcess;
 use lvs_core::sys::poll::{Event, Interest, Poll};
 use lvs_core::sys::process::child;
+use lvs_core::sys::process::proc_fs::ProcFs;
 use lvs_core::time::Time;
 
 use super::TrackChange;
@@ -50,8 +50,7 @@ struct Scan {
 }
 
 pub(super) struct ProcessMonitor {
-    /// The mount point of procfs.
-    proc: PathBuf,
+    proc: ProcFs,
     entries: Vec<Entry>,
     /// Watches the pidfds and the scan thread. Created when the first `vrrp_track_process` block is configured.
     poll: Option<Poll>,
@@ -62,9 +61,9 @@ pub(super) struct ProcessMonitor {
 }
 
 impl ProcessMonitor {
-    pub(super) fn new(proc: impl Into<PathBuf>) -> Self {
+    pub(super) fn new(proc: ProcFs) -> Self {
         let (entries, events) = (Vec::new(), Vec::new());
-        Self { proc: proc.into(), entries, poll: None, events, scan: None, next: None, verify: None }
+        Self { proc, entries, poll: None, events, scan: None, next: None, verify: None }
     }
 
     pub(super) fn configure(

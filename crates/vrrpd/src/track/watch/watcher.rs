@@ -10,6 +10,7 @@ use lvs_core::conf::model::{BfdSession, Global, Script, TrackFile, TrackProcess}
 use lvs_core::runtime::bfd::{BfdSessions, State};
 use lvs_core::runtime::track_file::TrackedFiles;
 use lvs_core::sys::poll::{Event, Interest, Poll};
+use lvs_core::sys::process::proc_fs::ProcFs;
 use lvs_core::time::{Time, earliest};
 
 use super::follow_checks::{Follower, HealthCheckMonitor};
@@ -76,7 +77,7 @@ impl TrackWatcher {
             events: Vec::new(),
             scripts: ScriptRunner::default(),
             files: TrackedFiles::default(),
-            processes: ProcessMonitor::new("/proc"),
+            processes: ProcessMonitor::new(ProcFs::default()),
             checks: HealthCheckMonitor::default(),
             bfd: BfdSessions::default(),
         })

@@ -2,6 +2,8 @@ use std::process::{Child, Command as Process};
 
 use lvs_core::conf::model::TrackProcess;
 
+use lvs_core::sys::process::proc_fs::ProcFs;
+
 use super::*;
 
 /// A child process that is killed on drop.
@@ -70,7 +72,7 @@ fn blocked_cmdline_read_does_not_block_the_watch() {
         full_command: at(true),
     };
     let mut watch = TrackWatcher::new().unwrap();
-    watch.processes = process_monitor::ProcessMonitor::new(dir.0.path());
+    watch.processes = process_monitor::ProcessMonitor::new(ProcFs::at(dir.0.path()));
     watch.configure(&TrackedBlocks { processes: vec![process], ..TrackedBlocks::default() }, clock::now());
     watch.process_events(clock::now(), &mut Vec::new());
     assert_eq!(watch.deadline(), None, "no second scan may be scheduled");
