@@ -84,8 +84,6 @@ pub mod compatibility;
 pub mod conf;
 pub mod desired;
 pub mod draining;
-#[doc(hidden)]
-pub mod internal;
 pub mod ipvs;
 #[cfg(feature = "sys")]
 mod keepalived_in_scripts;

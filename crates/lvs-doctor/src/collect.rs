@@ -11,11 +11,12 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use lvs_core::addr::Endpoint;
-use lvs_core::internal::{KernelVersion, sleep};
 use lvs_core::runtime::config;
 use lvs_core::runtime::daemon::start_failure;
 use lvs_core::runtime::firewall::{Ruleset, rulesets};
 use lvs_core::sys::clock;
+use lvs_core::sys::clock::sleep;
+use lvs_core::sys::kernel_version::KernelVersion;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::time::Time;
 use lvs_protocol::doctor::Code;

@@ -21,8 +21,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use anyhow::{Context, Result, bail};
 use clap::ValueEnum;
-use lvs_core::internal::drops_unlisted_traffic;
-use lvs_core::runtime::firewall::{Ruleset, rulesets};
+use lvs_core::runtime::firewall::{Ruleset, drops_unlisted_traffic, rulesets};
 use lvs_core::shell::word;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 

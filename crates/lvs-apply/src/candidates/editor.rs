@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal};
 use std::path::Path;
 use std::process::Command;
 
-use lvs_core::internal::without_keyboard_signals;
+use lvs_core::sys::keyboard_signals::without_keyboard_signals;
 
 use super::CandidateError;
 

@@ -3,7 +3,7 @@
 
 pub mod connection;
 pub mod error_messages;
-pub(crate) mod expiry;
+pub mod expiry;
 pub mod fake;
 mod interface;
 pub mod load;

@@ -1,4 +1,6 @@
-//! The monotonic clock and the wall clock.
+//! The monotonic clock, the wall clock, and sleeping outside an event loop.
+
+use std::time::Duration;
 
 use nix::time::{ClockId, clock_gettime};
 
@@ -14,10 +16,18 @@ pub fn now() -> Time {
 }
 
 /// Returns the wall-clock time since the Unix epoch. Use it for timestamps, never for timers.
-pub fn unix() -> std::time::Duration {
-    clock_gettime(ClockId::CLOCK_REALTIME).map_or(std::time::Duration::ZERO, |t| {
+pub fn unix() -> Duration {
+    clock_gettime(ClockId::CLOCK_REALTIME).map_or(Duration::ZERO, |t| {
         let (seconds, nanos) =
             (u64::try_from(t.tv_sec()).unwrap_or(0), u32::try_from(t.tv_nsec()).unwrap_or(0));
-        std::time::Duration::new(seconds, nanos)
+        Duration::new(seconds, nanos)
     })
+}
+
+/// Blocks this thread for `time`, also across signal handlers.
+///
+/// It is for commands, and for a daemon that is still starting. An event loop waits in [`Poll`](super::poll::Poll).
+#[expect(clippy::disallowed_methods, reason = "this is the one place that may sleep")]
+pub fn sleep(time: Duration) {
+    std::thread::sleep(time);
 }

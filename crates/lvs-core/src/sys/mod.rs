@@ -5,8 +5,8 @@
 pub mod clock;
 pub mod ethernet;
 pub mod file;
-pub(crate) mod kernel_version;
-pub(crate) mod keyboard_signals;
+pub mod kernel_version;
+pub mod keyboard_signals;
 pub mod lock;
 pub mod netlink;
 pub mod netns;
@@ -19,7 +19,6 @@ pub mod resolver;
 pub mod rtnl;
 pub mod run_dir;
 pub mod signals;
-pub(crate) mod sleep;
 pub mod socket;
 pub mod sysctl;
 pub mod terminal;

@@ -2,9 +2,9 @@ use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::{Env, NoFiles, parse};
-use lvs_core::internal::KernelVersion;
 use lvs_core::ipvs::table::Protocol;
 use lvs_core::runtime::firewall::Ruleset;
+use lvs_core::sys::kernel_version::KernelVersion;
 use lvs_core::sys::rtnl::Link;
 use lvs_protocol::doctor::Verdict::{self, Failing, NotTested, Served};
 use serde::de::DeserializeOwned;

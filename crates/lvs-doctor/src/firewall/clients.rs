@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use lvs_core::addr::Family;
-use lvs_core::internal::{AllowList, Position, allow_list, remaining_drop};
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
-use lvs_core::runtime::firewall::{Field, Inbound, Ruleset};
+use lvs_core::runtime::firewall::{AllowList, Field, Inbound, Position, Ruleset, allow_list, remaining_drop};
 
 use super::ports::{self, Ports};
 use super::rules::Group;

@@ -1,8 +1,7 @@
 //! Writes the commands for iptables and ip6tables.
 
 use lvs_core::addr::Family;
-use lvs_core::internal::{Position, iptables_program};
-use lvs_core::runtime::firewall::{Chain, Ruleset};
+use lvs_core::runtime::firewall::{Chain, Position, Ruleset, iptables_program};
 use lvs_core::shell::word;
 
 use super::rules::{Group, Rule, header};

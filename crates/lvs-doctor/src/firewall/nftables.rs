@@ -3,8 +3,7 @@
 //! A table of our own would be useless, because a packet that it accepts is still dropped by the administrator's. Each of
 //! the administrator's tables therefore gets a chain for each group, which one transaction refills.
 
-use lvs_core::internal::{Position, drops_unlisted_traffic, iptables_program};
-use lvs_core::runtime::firewall::{Chain, Ruleset};
+use lvs_core::runtime::firewall::{Chain, Position, Ruleset, drops_unlisted_traffic, iptables_program};
 use lvs_core::shell::word;
 
 use super::rules::{Group, Rule, header};

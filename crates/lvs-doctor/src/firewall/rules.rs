@@ -3,9 +3,8 @@
 use std::net::IpAddr;
 
 use lvs_core::addr::{Endpoint, Family};
-use lvs_core::internal::{Position, end_of_specific_rules};
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
-use lvs_core::runtime::firewall::{Chain, Ruleset};
+use lvs_core::runtime::firewall::{Chain, Position, Ruleset, end_of_specific_rules};
 use lvs_protocol::firewall_rules::{Conditions, protocol_name};
 
 use super::traffic::{Message, Traffic};

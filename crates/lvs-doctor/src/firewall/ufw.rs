@@ -3,7 +3,7 @@
 //! They edit its rule files. `ufw allow` cannot select marks, SCTP or invalid packets, and it would replace a `ufw deny` or
 //! `ufw limit` for the same address and port.
 
-use lvs_core::internal::UfwLine;
+use lvs_core::runtime::firewall::UfwLine;
 use lvs_core::shell::word;
 
 use super::rules::{Group, Rule};

@@ -10,7 +10,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use lvs_core::internal::sleep;
+use lvs_core::sys::clock::sleep;
 use lvs_core::sys::lock::Lock;
 use lvs_core::sys::{clock, file, netns, run_dir};
 use lvs_core::time::Time;

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use clap::Args;
 use lvs_core::conf::schema::Tool;
-use lvs_core::internal::sleep;
 use lvs_core::runtime::cli::{Candidate, typed_option_value};
+use lvs_core::sys::clock::sleep;
 use lvs_core::sys::output::{Results, print_error, stdout, use_color};
 use lvs_protocol::tcpcheck::{Client, Request, Server, WARNING_PREFIX};
 use nix::sys::signal::{Signal, kill};

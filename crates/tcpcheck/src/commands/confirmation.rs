@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::Result;
-use lvs_core::internal::sleep;
 use lvs_core::sys::clock;
+use lvs_core::sys::clock::sleep;
 use lvs_protocol::shared_drains::{Confirmation, Confirmations};
 use lvs_protocol::tcpcheck::{Client, Drained};
 

@@ -5,10 +5,10 @@ use std::net::Ipv4Addr;
 
 use anyhow::{anyhow, ensure};
 use lvs_core::conf::{self, MAX_FILE_BYTES, Severity};
-use lvs_core::internal::Lookups;
 use lvs_core::ipvs::table::Protocol;
 use lvs_core::rule::Names;
 use lvs_core::sys::file;
+use lvs_core::sys::resolver::Lookups;
 use lvs_core::table_file::TableFile;
 use lvs_protocol::candidates::Kind;
 use lvs_protocol::running_table::Hosts;

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lvs_core::internal::KernelVersion;
 use lvs_core::ipvs::load::Ops;
 use lvs_core::ipvs::table::Table;
 use lvs_core::sys::clock;
+use lvs_core::sys::kernel_version::KernelVersion;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::time::{Time, earliest};
 use lvs_protocol::ipvs_sysctl::IpvsSysctl::{ExpireNodestConn, ExpireQuiescentTemplate};

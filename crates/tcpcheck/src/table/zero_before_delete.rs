@@ -4,12 +4,12 @@
 //! one. They schedule that SYN anew only if the server's last weight was 0, `expire_nodest_conn` is on, and `conn_reuse_mode`
 //! is not 0. The edit does not depend on these sysctls, because they count when the SYN arrives, and may change until then.
 
-use lvs_core::internal::KernelVersion;
 use lvs_core::ipvs::IpvsError;
 use lvs_core::ipvs::load::Ops;
 use lvs_core::ipvs::op_list::OpList;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{Server, Table};
+use lvs_core::sys::kernel_version::KernelVersion;
 
 /// Returns true if this kernel needs the weight 0, or if its version is unknown.
 pub(crate) fn is_needed(kernel: Option<KernelVersion>) -> bool {

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use lvs_core::addr::Prefix;
-use lvs_core::internal::sleep;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::sys::clock;
+use lvs_core::sys::clock::sleep;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::time::Time;
 use lvs_protocol::vrrpd::{Agreement, OtherDirector, Report, State};

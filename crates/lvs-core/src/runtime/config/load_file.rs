@@ -9,7 +9,7 @@ use super::host_id::env;
 use crate::compatibility::Compatibility;
 use crate::conf::schema::Tool;
 use crate::conf::{self, Config, Diag, Env, MAX_FILE_BYTES, Parsed, RegexValidator};
-use crate::sys::resolver::per_load::Lookups;
+use crate::sys::resolver::Lookups;
 use crate::table_file::as_config;
 use crate::text::lossy;
 

@@ -21,7 +21,7 @@ use crate::runtime::firewall;
 use crate::runtime::scripts::accounts::Accounts;
 use crate::runtime::scripts::job::ScriptPolicy;
 use crate::runtime::scripts::script_warnings;
-use crate::sys::resolver::per_load::Lookups;
+use crate::sys::resolver::Lookups;
 use crate::sys::sysctl::{self, Key};
 use crate::table_file::as_config;
 use crate::table_findings::{Located, warnings};

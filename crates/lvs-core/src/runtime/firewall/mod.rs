@@ -1,12 +1,12 @@
 //! The host's firewall: listing its rules, parsing them, and predicting whether they drop a packet.
 
-pub(crate) mod access;
-pub(crate) mod fixes;
+mod access;
+mod fixes;
 mod iptables;
 mod listing;
 mod nft;
 mod packet;
-pub(crate) mod placement;
+mod placement;
 mod port_sets;
 mod rule;
 mod ruleset;
@@ -14,8 +14,11 @@ mod values;
 mod verdict;
 mod vrrp;
 
+pub use access::{AllowList, allow_list, remaining_drop};
+pub use fixes::{UfwLine, iptables_program};
 pub use listing::{Rulesets, rulesets};
 pub use packet::{ConnectionState, Inbound};
+pub use placement::{Position, drops_unlisted_traffic, end_of_specific_rules};
 pub use rule::{Action, Rule};
 pub use ruleset::{Chain, Ruleset, Syntax};
 pub use values::Field;

@@ -4,6 +4,7 @@
 
 pub mod batch;
 mod lookup;
-pub(crate) mod per_load;
+mod per_load;
 
 pub use lookup::{System, ask_getent, host, port};
+pub use per_load::Lookups;

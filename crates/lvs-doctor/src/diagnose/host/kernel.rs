@@ -1,6 +1,6 @@
 //! Notes a kernel that is older than lvs-tools supports.
 
-use lvs_core::internal::KernelVersion;
+use lvs_core::sys::kernel_version::KernelVersion;
 
 use crate::report::Severity::Note;
 use crate::report::{Code, Problems};

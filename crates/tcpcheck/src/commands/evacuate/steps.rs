@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use lvs_core::addr::Endpoint;
-use lvs_core::internal::{KernelVersion, sleep};
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::sys::clock;
+use lvs_core::sys::clock::sleep;
+use lvs_core::sys::kernel_version::KernelVersion;
 use lvs_core::sys::netlink::ipvs;
 use lvs_core::sys::output::Results;
 use lvs_core::text::pluralize;

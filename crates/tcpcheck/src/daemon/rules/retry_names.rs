@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{self, Severity};
-use lvs_core::internal::Lookups;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::sys::file;
 use lvs_core::sys::poll::Interest;
 use lvs_core::sys::process::background_task::Background;
+use lvs_core::sys::resolver::Lookups;
 use lvs_core::time::Time;
 use lvs_protocol::running_table::Store;
 

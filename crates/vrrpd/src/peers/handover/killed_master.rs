@@ -6,9 +6,9 @@
 use std::io;
 use std::time::Duration;
 
-use lvs_core::internal::sleep;
 use lvs_core::ipvs::plan::DaemonRole;
 use lvs_core::sys::clock;
+use lvs_core::sys::clock::sleep;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::time::Time;
 

@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use lvs_core::internal::parse_for_sync;
+use lvs_core::ipvs::expiry::parse_for_sync;
 use lvs_core::ipvs::wire::sync::{Packer, Refresh};
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use lvs_core::internal::parse_for_sync;
 use lvs_core::ipvs::connection::Connection;
+use lvs_core::ipvs::expiry::parse_for_sync;
 use lvs_core::ipvs::wire::sync::records;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::Poll;
