@@ -21,7 +21,6 @@ pub enum Compatibility {
 /// The configuration.
 impl Compatibility {
     /// Rule lines or JSON can take the place of a keepalived.conf only for tcpcheck under its own name.
-    #[cfg(feature = "sys")]
     pub(crate) fn reads_table_files(self) -> bool {
         self == Self::Native
     }
@@ -57,14 +56,12 @@ impl Compatibility {
     }
 
     /// Unmatched braces are accepted, and so are errors in a reload that remove nothing.
-    #[cfg(feature = "sys")]
     pub fn tolerates_errors(self) -> bool {
         self == Self::Keepalived
     }
 }
 
 /// Scripts and their files.
-#[cfg(feature = "sys")]
 impl Compatibility {
     /// `enable_script_security` accepts a safe file behind a link that another user can change. Such a change is not followed.
     pub(crate) fn allows_unsafe_links(self) -> bool {
@@ -98,7 +95,6 @@ impl Compatibility {
 }
 
 /// The running daemons.
-#[cfg(feature = "sys")]
 impl Compatibility {
     /// Returns true if state changes are also logged in keepalived's words, which alerts and scripts search for.
     pub fn logs_keepalived_lines(self) -> bool {

@@ -18,7 +18,7 @@
 //! | System calls | [`sys`] | Sockets, netlink, files and processes, with all `unsafe` code |
 //! | Runtime | [`runtime`] | Configuration loading, daemon services, scripts and notifications |
 //!
-//! The first two layers do no I/O. The others need the feature `sys`, and [`sys`] does not use the configuration.
+//! The first two layers do no I/O. [`sys`] does not use the configuration.
 //!
 //! # Parse a keepalived.conf
 //!
@@ -85,18 +85,15 @@ pub mod conf;
 pub mod desired;
 pub mod draining;
 pub mod ipvs;
-#[cfg(feature = "sys")]
 mod keepalived_in_scripts;
 pub mod nlattr;
 pub mod prometheus;
 pub mod rate_limit;
 pub mod routing;
 pub mod rule;
-#[cfg(feature = "sys")]
 pub mod runtime;
 pub mod script_queue;
 pub mod shell;
-#[cfg(feature = "sys")]
 pub mod sys;
 pub mod table_file;
 pub mod table_findings;

@@ -3,8 +3,6 @@
 //! A script starts when its predecessor has exited, so that the last state change takes effect last. A slow predecessor is
 //! overtaken after a second and keeps running, because the next script may be the one that moves an address.
 
-#![cfg_attr(not(feature = "sys"), allow(dead_code, reason = "only `runtime` lets scripts overtake"))]
-
 use std::collections::VecDeque;
 use std::time::Duration;
 

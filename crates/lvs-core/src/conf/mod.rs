@@ -26,9 +26,7 @@ pub use environment::{DroppedVrrp, Env, Host, RegexValidator};
 pub use findings::{At, Diag, Excerpt, Files, Place, Severity};
 pub use limits::MAX_FILE_BYTES;
 pub use model::Config;
-#[cfg(any(feature = "sys", test))]
 pub(crate) use parse::vrrp_instance::auth_hmac::KeyFile;
-#[cfg(any(feature = "sys", test))]
 pub(crate) use pipeline::parse_with;
 pub use pipeline::{Parsed, parse, parse_as, parse_with_auth};
 pub use syntax::{IncludeError, Loader, NoFiles, decode, decoded};

@@ -5,7 +5,6 @@
 
 mod encap;
 mod entry;
-#[cfg(any(feature = "sys", test))]
 mod resolved;
 mod route;
 mod rule;
@@ -14,9 +13,7 @@ pub(crate) mod uapi;
 mod words;
 
 pub use entry::{Entry, Object};
-#[cfg(feature = "sys")]
 pub(crate) use entry::{Namespace, Placement};
-#[cfg(any(feature = "sys", test))]
 pub use resolved::Resolved;
 pub use words::{ParseError, without_names};
 pub(crate) use words::{number, time};

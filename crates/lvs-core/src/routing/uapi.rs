@@ -1,9 +1,7 @@
 //! Constants from the kernel's rtnetlink.h and fib_rules.h.
 
 // Attributes that have the same number in routes (RTA_*) and rules (FRA_*).
-#[cfg(feature = "sys")]
 pub(crate) const DST: u16 = 1;
-#[cfg(feature = "sys")]
 pub(crate) const SRC: u16 = 2;
 pub(crate) const PRIORITY: u16 = 6;
 pub(crate) const FLOW: u16 = 11;
@@ -15,7 +13,6 @@ pub(crate) mod rta {
     pub(crate) const GATEWAY: u16 = 5;
     pub(crate) const PREFSRC: u16 = 7;
     pub(crate) const METRICS: u16 = 8;
-    #[cfg(feature = "sys")]
     pub(crate) const MULTIPATH: u16 = 9;
     pub(crate) const VIA: u16 = 18;
     pub(crate) const PREF: u16 = 20;
@@ -49,7 +46,6 @@ pub(crate) mod fra {
     pub(crate) const OIFNAME: u16 = 17;
     pub(crate) const L3MDEV: u16 = 19;
     pub(crate) const UID_RANGE: u16 = 20;
-    #[cfg(feature = "sys")]
     pub(crate) const PROTOCOL: u16 = 21;
     pub(crate) const IP_PROTO: u16 = 22;
     pub(crate) const SPORT_RANGE: u16 = 23;

@@ -1,6 +1,5 @@
 //! Files that hold only an IPVS table: the rule lines of `ipvsctl -Sn`, and the JSON of `ipvsctl list --json`.
 
-#[cfg(feature = "sys")]
 pub(crate) mod as_config;
 mod detect;
 mod json;
