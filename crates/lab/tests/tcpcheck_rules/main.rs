@@ -3,7 +3,6 @@
 mod bad_input;
 mod check_options;
 mod checks;
-mod copy_director;
 mod directors;
 mod edits;
 mod fail_open;

@@ -94,7 +94,7 @@ fn options_that_cannot_be_applied_change_nothing() {
     expect(host, "vrrpd reload --all", 1, "htp:// is unknown");
     assert_eq!(checksums(host), before);
 
-    // Scripts such as copy-director.sh reload the table, whatever the options are.
+    // Scripts reload the table, whatever the options are.
     host.ok("tcpcheck reload");
     site.expect(&[(1, 5), (2, 1)]);
 }
