@@ -2,8 +2,8 @@
 //!
 //! This crate is internal and has no stable Rust API. The public library is lvs-core.
 //!
-//! The serialized forms are stable. Scripts read the JSON, and after an upgrade or a downgrade a client meets a running
-//! daemon of another release. A new field therefore needs `#[serde(default)]`.
+//! The serialized forms are stable. Scripts read the JSON, and after an upgrade a client meets a running daemon of the
+//! previous release. A new field therefore needs `#[serde(default)]`.
 
 #[macro_use]
 mod string_enum;
@@ -30,3 +30,6 @@ pub mod shared_drains;
 pub mod sysctl_command;
 pub mod tcpcheck;
 pub mod vrrpd;
+
+/// The error for a request that a daemon does not know, because it has not been restarted since an upgrade.
+const DAEMON_TOO_OLD: &str = "the running daemon is too old for this option; restart it";

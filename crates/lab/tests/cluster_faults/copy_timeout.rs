@@ -109,7 +109,7 @@ fn a_failback_after_a_timed_release_waits_for_the_whole_copy() {
 }
 
 #[test]
-fn an_older_daemon_refuses_the_option() {
+fn daemon_that_does_not_know_a_command_must_be_restarted() {
     const OLD_DAEMON: &str = r#"
 import socket, sys
 listener = socket.socket(socket.AF_UNIX)
@@ -128,7 +128,7 @@ with listener.accept()[0] as client:
     daemon.wait_for_line("listening", TIMEOUT);
     let release = host.spawn("vrrpd release --copy-timeout 5s");
     assert_eq!(release.wait_for_exit(TIMEOUT), 1);
-    assert!(release.log().contains("too old for --copy-timeout"), "{}", release.log());
+    assert!(release.log().contains("too old for this option; restart it"), "{}", release.log());
 }
 
 /// Opens ten busy and ten quiet connections while the backup is down, and then runs it for longer than the idle timeout.

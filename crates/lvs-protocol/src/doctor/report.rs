@@ -72,13 +72,13 @@ pub struct Director<C> {
     pub drained: Option<BTreeSet<String>>,
     /// The settings on which the directors must agree.
     pub config: Option<C>,
-    /// The real servers of each hashing service, in the kernel's order. Empty in the report of an older release.
+    /// The real servers of each hashing service, in the kernel's order.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub hash_order: BTreeMap<String, Vec<String>>,
     /// The file of `tcpcheck watch --rules`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rules_file: Option<String>,
-    /// The checksum of the table in that file; `None` if it is unusable, or in the report of an older release.
+    /// The checksum of the table in that file; `None` if it is unusable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub saved_table: Option<Checksum>,
     /// True if it has a rules file, and `lvs-apply --edit` works there.

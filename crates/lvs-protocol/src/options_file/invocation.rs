@@ -38,7 +38,6 @@ pub struct Invocation {
     /// The options that are in effect, if the daemon follows the options file.
     pub(super) options: Option<RunningOptions>,
     config: Option<LoadedConfig>,
-    #[serde(default)]
     settings: Option<Settings>,
 }
 
@@ -177,7 +176,6 @@ impl Presence {
             Ok(Response::Done(json)) => {
                 Ok(Self::Running(serde_json::from_str(&json).map_err(control_protocol::ClientError::from)?))
             }
-            Ok(response) if response.is_unsupported() => Ok(Self::OtherRelease),
             Ok(Response::Refused(why)) => Err(QueryError::Refused(why)),
             Ok(Response::Status(_)) => Err(QueryError::Refused("invalid response from vrrpd".to_owned())),
             Err(control_protocol::ClientError::NotRunning(_)) => Ok(Self::Stopped),
@@ -190,7 +188,7 @@ impl Presence {
             Ok(None) => Ok(Self::Stopped),
             Ok(Some(invocation)) if invocation.settings().is_some() => Ok(Self::Running(invocation.into())),
             // The digests of its checks may differ from ours.
-            Ok(Some(_)) | Err(tcpcheck::ClientError::Unsupported) => Ok(Self::OtherRelease),
+            Ok(Some(_)) => Ok(Self::OtherRelease),
             Err(e) => Err(e.into()),
         }
     }

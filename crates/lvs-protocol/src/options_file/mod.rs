@@ -23,8 +23,5 @@ pub use ignored_text::ignored_text;
 pub use invocation::{Invocation, Presence, QueryError, is_reset_after_running, vrrpd_socket_name};
 pub use next_start::default_config;
 pub use planned::{PlanError, PlannedOptions};
-pub use reload::{
-    ChangedOption, InvalidOptions, Reloaded, RunningOptions, Scope, are_applied, has_changed,
-    old_daemon_warning,
-};
+pub use reload::{ChangedOption, InvalidOptions, Reloaded, RunningOptions, Scope, are_applied, has_changed};
 pub use validate::{DaemonOptions, Problem};

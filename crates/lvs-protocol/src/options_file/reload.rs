@@ -227,18 +227,3 @@ pub fn are_applied(daemon: Daemon, checksums: &[String]) -> bool {
     let has_words = |line: &Vec<String>| line.windows(words.len()).any(|part| part == words);
     words.is_empty() || daemon.command_lines().iter().any(has_words) || !is_read_by_systemd(daemon)
 }
-
-/// Returns a response line for a daemon that is too old to reload its options, unless it already runs with those in the file.
-pub fn old_daemon_warning(daemon: Daemon) -> Option<String> {
-    let (name, variable) = (daemon.name(), Variable::read(daemon.variable()).ok()?);
-    let words = variable.words();
-    if words.is_empty() || daemon.command_lines().iter().any(|line| line.ends_with(&words)) {
-        return None;
-    }
-    Some(format!(
-        "{WARNING_PREFIX}the running {name} is too old to reload {} in {}; run '{name} check', and restart it{}\n",
-        variable.name,
-        variable.file,
-        restart_hint(daemon)
-    ))
-}

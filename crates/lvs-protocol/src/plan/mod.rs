@@ -45,7 +45,6 @@ pub struct Plan<T> {
     /// The reasons why the daemon could not run a new script.
     pub unusable_scripts: BTreeSet<String>,
     /// The `--check` options that would select no service, unless the running daemon has them unused too.
-    #[serde(default)]
     pub new_unused_checks: Vec<UnusedCheck>,
     /// The unsaved edits of the running table that a reload keeps. The plan for a copy of the rules drops them too.
     pub unsaved_edits: Option<UnsavedEdits>,

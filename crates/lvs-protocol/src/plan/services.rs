@@ -35,7 +35,6 @@ pub struct Service {
     /// Its firewall marks.
     pub marks: Vec<Mark>,
     /// The name of its scheduler.
-    #[serde(default)]
     pub scheduler: String,
     /// True if its scheduler refuses the clients of a server whose weight has dropped to 0.
     pub lacks_fallback: bool,
@@ -63,13 +62,10 @@ pub struct Server {
     /// True if one of its running checks has timed out lately.
     pub has_timeouts: bool,
     /// True if it is down, and went down lately.
-    #[serde(default)]
     pub has_just_failed: bool,
     /// Its established connections. Only the running servers of a plan with changes have this count.
-    #[serde(default)]
     pub connections: u32,
     /// True if its evacuation has finished. Only the servers that have the count above report this.
-    #[serde(default)]
     pub is_evacuated: bool,
     /// The combined result of its checks.
     pub health: Health,
@@ -97,7 +93,6 @@ pub struct Check {
     /// A hash of all its parameters, which differs between releases.
     pub digest: u64,
     /// True if it tests only that the server accepts a TCP connection.
-    #[serde(default)]
     pub only_connects: bool,
     /// Its result.
     pub health: Health,

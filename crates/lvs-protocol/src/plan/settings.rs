@@ -20,7 +20,6 @@ pub struct Settings {
     /// What each instance requires of an advertisement.
     pub advert_rules: BTreeMap<String, AdvertRules>,
     /// The digest of each instance's trackers and interfaces, which can cause a fault.
-    #[serde(default)]
     pub trackers: BTreeMap<String, u64>,
     /// The digests of the tracked and the notify scripts' commands.
     pub commands: BTreeSet<u64>,

@@ -42,12 +42,10 @@ pub struct Review {
     pub directors: Vec<IpAddr>,
     /// True if this host is not the master of every instance.
     pub is_backup: bool,
-    /// True if it is the master of any instance. An older vrrpd does not report this.
-    #[serde(default)]
+    /// True if it is the master of any instance.
     pub is_master: bool,
-    /// The source addresses of the other masters' advertisements. An older vrrpd does not report them.
-    #[serde(default)]
-    pub masters: Option<BTreeSet<IpAddr>>,
+    /// The source addresses of the other masters' advertisements.
+    pub masters: BTreeSet<IpAddr>,
 }
 
 /// A message to vrrpd.

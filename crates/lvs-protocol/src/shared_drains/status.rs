@@ -47,19 +47,15 @@ pub struct Confirmations {
     pub is_starting: bool,
     /// True if this host is not the master of every VRRP instance.
     pub is_backup: bool,
-    /// True if it is the master of any instance. An older daemon reports neither this nor the other optional fields.
-    #[serde(default)]
+    /// True if it is the master of any instance.
     pub is_master: bool,
-    /// The source addresses of the other masters' advertisements, if vrrpd reports them.
-    #[serde(default)]
+    /// The source addresses of the other masters' advertisements, or `None` without a vrrpd.
     pub masters: Option<BTreeSet<IpAddr>>,
     /// The live directors.
     pub directors: Vec<Confirmation>,
     /// The servers that this director has evacuated without sharing that, because it sees only some of their clients.
-    #[serde(default)]
     pub evacuated_only_here: BTreeSet<Drained>,
     /// The servers that another director has evacuated, and whose drain this one has declined.
-    #[serde(default)]
     pub evacuated_only_there: BTreeSet<Drained>,
 }
 

@@ -12,7 +12,8 @@ use lvs_core::runtime::ownership::service_owner;
 use lvs_core::sys::process::permission_hint::permission_hint;
 use serde::de::DeserializeOwned;
 
-use super::{Drained, Request, RollState, Status, UnprovenService, rule_line};
+use super::{Drained, Request, RequestError, RollState, Status, UnprovenService, rule_line};
+use crate::DAEMON_TOO_OLD;
 use crate::config_source::how_to_start;
 use crate::daemon_units::unit::Daemon;
 use crate::shared_drains::Confirmations;
@@ -41,7 +42,7 @@ pub enum ClientError {
     #[error("{0}: {1}")]
     Io(PathBuf, io::Error),
     /// The daemon has not been restarted since an upgrade, and does not know the request.
-    #[error("the running daemon is too old for this option; restart it")]
+    #[error("{DAEMON_TOO_OLD}")]
     Unsupported,
     /// The daemon responded with this error message.
     #[error("{0}")]
@@ -123,15 +124,12 @@ impl Client {
         self.read_json(&Request::Status)
     }
 
-    /// Returns the status with connection counts, or without them from a daemon that is too old.
+    /// Returns the status with connection counts.
     ///
     /// # Errors
     /// The daemon does not respond.
     pub fn status_with_connections(&self) -> Result<Status, ClientError> {
-        match self.read_json(&Request::StatusWithConnections) {
-            Err(ClientError::Unsupported | ClientError::Rejected(_)) => self.status(),
-            result => result,
-        }
+        self.read_json(&Request::StatusWithConnections)
     }
 
     /// Returns what a roll needs to know about a real server.
@@ -145,7 +143,7 @@ impl Client {
     /// Returns the services in which no server has passed the checks that a reload has changed.
     ///
     /// # Errors
-    /// The daemon does not respond, or is too old.
+    /// The daemon does not respond.
     pub fn unproven_services(&self) -> Result<Vec<UnprovenService>, ClientError> {
         self.read_json(&Request::Unproven)
     }
@@ -155,10 +153,7 @@ impl Client {
     /// # Errors
     /// The daemon does not respond.
     pub fn confirmations(&self) -> Result<Option<Confirmations>, ClientError> {
-        match self.read_json(&Request::Confirmations) {
-            Err(ClientError::Unsupported) => Ok(None),
-            result => result,
-        }
+        self.read_json(&Request::Confirmations)
     }
 
     fn read_json<T: DeserializeOwned>(&self, request: &Request) -> Result<T, ClientError> {
@@ -168,7 +163,7 @@ impl Client {
     /// Returns the IPVS table entries of a real server, including those that are missing because it is down.
     ///
     /// # Errors
-    /// The daemon does not respond, or is too old.
+    /// The daemon does not respond.
     pub fn entries(&self, server: Drained) -> Result<Vec<(ServiceKey, Endpoint)>, ClientError> {
         let mut entries = Vec::new();
         for line in self.send(&Request::Entries(server))?.lines() {
@@ -192,13 +187,10 @@ fn decode_response(request: &Request, response: &str) -> Result<String, ClientEr
     if let Some(body) = response.strip_prefix(SUCCESS) {
         return Ok(body.to_owned());
     }
-    let is_too_old = match request {
-        // An older daemon takes one server per request, and reads all the arguments as its address.
-        Request::Drain { .. } | Request::Resume(_) => response.contains("is not a real server"),
-        // The error may quote any text from the configuration.
-        Request::Reload => false,
-        Request::ReloadAll => response.starts_with("'reload all' is not understood"),
-        _ => response.contains("is not understood"),
-    };
-    Err(if is_too_old { ClientError::Unsupported } else { ClientError::Rejected(response.trim_end().into()) })
+    // The whole message must match, because the error of a reload may quote any text from the configuration.
+    let message = response.trim_end();
+    if message == RequestError::UnknownCommand(request.to_string()).to_string() {
+        return Err(ClientError::Unsupported);
+    }
+    Err(ClientError::Rejected(message.to_owned()))
 }

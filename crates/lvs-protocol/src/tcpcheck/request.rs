@@ -76,7 +76,7 @@ pub enum Request {
     SyncRules,
 }
 
-/// Why the daemon rejects a request. Released clients match "is not understood" and "is not a real server".
+/// Why the daemon rejects a request. Clients recognize an older daemon by the text of the first variant.
 #[derive(Debug, thiserror::Error)]
 pub enum RequestError {
     /// The line is no request of this release.

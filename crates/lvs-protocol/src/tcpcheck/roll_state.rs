@@ -12,12 +12,8 @@ pub struct RollState {
     pub drained_by: Option<DrainOwner>,
     /// True if the server is up, and the last attempt of none of its checks has failed.
     pub is_passing: bool,
-    /// How many attempts of the server's checks have failed so far. An older daemon does not report them.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub failed_attempts: u64,
-    /// How the server's checks have failed. An older daemon does not report this.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub history: Option<CheckHistory>,
+    /// How the server's checks have failed.
+    pub history: CheckHistory,
     /// A service in which the server has weight 0 even without a drain.
     pub idle_in: Option<String>,
     /// A service in which the server is up, and the other passing servers do not make a quorum.
@@ -54,10 +50,10 @@ pub struct FailureTimes {
     pub single_timeout: Option<u64>,
     /// Any other failure, such as a reset, a wrong status or a repeated timeout.
     pub other: Option<u64>,
-    /// A series of responses with HTTP status 503 began. They also count as `other`. An older daemon does not report this.
+    /// A series of responses with HTTP status 503 began. They also count as `other`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_503: Option<u64>,
-    /// Any failure but that status took the check down, or kept it down. An older daemon does not report this.
+    /// Any failure but that status took the check down, or kept it down.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub down_without_503: Option<u64>,
 }
@@ -80,8 +76,4 @@ pub enum DrainOwner {
     Roll,
     /// `tcpcheck drain` or the drain file.
     Other,
-}
-
-fn is_zero(count: &u64) -> bool {
-    *count == 0
 }

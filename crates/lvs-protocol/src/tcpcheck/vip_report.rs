@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use lvs_core::vip_status_file::{self, Served};
 
-/// Follows a VIP on a line of its own, which an older vrrpd ignores.
+/// Follows a VIP on a line of its own.
 const UNCHECKED_SUFFIX: &str = " unchecked";
 
 /// The state of a director's VIPs.
@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unchecked_vip_is_down_for_an_older_reader() {
+    fn unchecked_vip_is_also_listed_as_down() {
         let vip = IpAddr::from([10, 0, 0, 1]);
         let report = VipReport { served: [(vip, false)].into(), unchecked: [vip].into() };
         assert_eq!(vip_status_file::parse(&report.to_string()), report.served);

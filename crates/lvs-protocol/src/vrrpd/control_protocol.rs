@@ -10,11 +10,14 @@ use std::time::Duration;
 use lvs_core::runtime::daemon::control_socket::{self, Request};
 use serde::{Deserialize, Serialize};
 
+use crate::DAEMON_TOO_OLD;
 use crate::config_source::how_to_start;
 use crate::daemon_units::unit::Daemon;
 
 /// The default name of the daemon and its control socket.
 pub const NAME: &str = "vrrpd";
+/// The beginning of the response to an unknown command.
+const NOT_UNDERSTOOD: &str = "not understood";
 
 /// A command that a client sends to the daemon. An instance name of `None` selects all instances.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,8 +27,7 @@ pub enum Command {
     Status,
     /// Give up the VIPs and stay out of the election.
     Release(Option<String>),
-    /// Like [`Command::Release`], but limit the copy of the connections. It is a separate command so that an older daemon
-    /// refuses it instead of ignoring the limit.
+    /// Like [`Command::Release`], but limit the copy of the connections.
     TimedRelease {
         /// The instance to release.
         instance: Option<String>,
@@ -57,11 +59,6 @@ pub enum Response {
 }
 
 impl Response {
-    /// Returns true if the daemon is too old to know the command.
-    pub fn is_unsupported(&self) -> bool {
-        matches!(self, Self::Refused(why) if why.starts_with("not understood"))
-    }
-
     /// Encodes the response as one line of JSON.
     pub fn line(&self) -> Vec<u8> {
         // Serializing plain values cannot fail.
@@ -84,7 +81,7 @@ impl Response {
 #[derive(Debug, thiserror::Error)]
 pub enum RequestError {
     /// The line is not a valid command.
-    #[error("not understood: {0}")]
+    #[error("{NOT_UNDERSTOOD}: {0}")]
     Malformed(serde_json::Error),
     /// An unprivileged client sent a command that changes something.
     #[error("only root and the daemon's own user may run this command")]
@@ -118,6 +115,9 @@ pub enum ClientError {
     /// Any other failure of the socket.
     #[error("cannot query vrrpd at {0}: {1}")]
     Io(PathBuf, io::Error),
+    /// The daemon has not been restarted since an upgrade, and does not know the command.
+    #[error("{DAEMON_TOO_OLD}")]
+    Unsupported,
     /// The response is malformed.
     #[error("invalid response from vrrpd")]
     Invalid(#[from] serde_json::Error),
@@ -135,12 +135,15 @@ fn timeout(command: &Command) -> Duration {
 /// Sends a command to the daemon that listens at `path`, and waits for the response.
 ///
 /// # Errors
-/// No daemon is running, or it does not respond in time.
+/// No daemon is running, it does not respond in time, or it does not know the command.
 pub fn send(path: &Path, command: &Command) -> Result<Response, ClientError> {
     let line = serde_json::to_string(command)?;
     match control_socket::request(path, &line, timeout(command)) {
         Ok(response) if response.is_empty() => Err(ClientError::Exited),
-        Ok(response) => Ok(serde_json::from_str(&response)?),
+        Ok(response) => match serde_json::from_str(&response)? {
+            Response::Refused(why) if why.starts_with(NOT_UNDERSTOOD) => Err(ClientError::Unsupported),
+            response => Ok(response),
+        },
         Err(e) => Err(match e.kind() {
             io::ErrorKind::ConnectionRefused | io::ErrorKind::NotFound => {
                 ClientError::NotRunning(path.into())

@@ -13,7 +13,7 @@ use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::options_file::is_reset_after_running;
-use lvs_protocol::tcpcheck::{Client, ClientError, DrainMode, Drained, Request, RequestError};
+use lvs_protocol::tcpcheck::{Client, DrainMode, Drained, Request, RequestError};
 
 use super::client::{print_response, warn};
 use super::other_addresses::warn_of_other_addresses;
@@ -91,18 +91,17 @@ fn resume_now(daemon: &Client, args: &ServersArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Drains or resumes the servers, in one request if the daemon accepts that.
+/// Drains or resumes the servers, in one request if they fit.
 fn change(args: &ServersArgs, request: impl Fn(Vec<Drained>) -> Request) -> anyhow::Result<()> {
     let (daemon, for_all) = (args.daemon.client()?, request(args.servers.clone()));
     confirmation::discover(&daemon)?;
 
-    let is_guarded = matches!(for_all, Request::Drain { require_quorum: true, .. });
     if args.servers.len() <= MAX_SERVERS_PER_REQUEST {
-        match daemon.send(&for_all) {
-            Err(ClientError::Unsupported) if !is_guarded => {}
-            response => return Ok(response.map(|body| print_response(&body))?),
-        }
+        print_response(&daemon.send(&for_all)?);
+        return Ok(());
     }
+
+    let is_guarded = matches!(for_all, Request::Drain { require_quorum: true, .. });
     ensure!(!is_guarded, "--require-quorum takes at most {MAX_SERVERS_PER_REQUEST} addresses at a time");
     for server in &args.servers {
         if daemon.entries(*server).is_ok_and(|entries| entries.is_empty()) {

@@ -7,8 +7,8 @@ use std::time::Duration;
 use anyhow::bail;
 use lvs_core::addr::Endpoint;
 use lvs_core::draining::{self, Progress, RemainingConnections};
+use lvs_core::ipvs::ServerState;
 use lvs_core::ipvs::table::ServiceKey;
-use lvs_core::ipvs::{Ipvs, ServerState};
 use lvs_core::runtime::cli::{Wait, WaitError};
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
@@ -25,13 +25,6 @@ const LINE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A set of IPVS table entries, each identified by service and real server.
 pub(crate) type TableEntries = BTreeSet<(ServiceKey, Endpoint)>;
-
-/// Searches the kernel's table for a real server. It misses entries whose port differs from the configured one.
-pub(crate) fn find_in_table(drained: Drained) -> anyhow::Result<TableEntries> {
-    let table = Client::open()?.read()?;
-    let entries = table.services.iter().flat_map(|(key, entry)| entry.servers.keys().map(|at| (*key, *at)));
-    Ok(entries.filter(|(_, endpoint)| drained.selects(*endpoint)).collect())
-}
 
 /// Waits until these table entries have no connections, or with `skip_inactive` no open ones. Returns what remains.
 ///

@@ -66,7 +66,7 @@ pub(super) fn warn_of_unshared_drain(daemon: &Client, servers: &[Drained]) {
 
 /// Returns a server whose clients do not pass through this host, and the VIP that they use.
 ///
-/// It serves only for warnings, so a daemon that is too old or has `--announce` means that there is none.
+/// It serves only for warnings, so a daemon that does not respond or has `--announce` means that there is none.
 pub(super) fn find_missing_vip(daemon: &Client, servers: &[Drained]) -> Option<(Drained, IpAddr)> {
     let host = LocalVips::read().ok()?;
     for &server in servers {

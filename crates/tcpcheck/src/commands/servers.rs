@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::bail;
 use clap::Args;
 use lvs_core::runtime::cli::{Wait, dynamic_candidates};
-use lvs_protocol::tcpcheck::{Client, ClientError, Drained, Request, SilentVip};
+use lvs_protocol::tcpcheck::{Client, Drained, Request, SilentVip};
 
 use super::client::{SocketArgs, real_servers, warn};
 use super::drain_wait;
@@ -62,10 +62,7 @@ pub(super) fn silent_vip_hint(daemon: &Client, server: Drained) -> String {
 pub(super) fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
     let mut entries = drain_wait::TableEntries::new();
     for server in &args.servers {
-        match args.daemon.client()?.entries(*server) {
-            Err(ClientError::Unsupported) => entries.extend(drain_wait::find_in_table(*server)?),
-            response => entries.extend(response?),
-        }
+        entries.extend(args.daemon.client()?.entries(*server)?);
     }
     Ok(entries)
 }

@@ -12,7 +12,7 @@ pub(crate) fn roll_state(monitor: &Monitor, selected: Drained) -> Result<RollSta
     let drains = monitor.drains().with(selected, DrainMode::Graceful);
     let owner =
         if monitor.drains().of_rolls().contains(&selected) { DrainOwner::Roll } else { DrainOwner::Other };
-    let history = Some(check_history(monitor, selected));
+    let history = check_history(monitor, selected);
     let mut state = RollState { is_passing: true, history, ..RollState::default() };
     for (id, vs, server) in servers(monitor.config()).filter(|(_, _, s)| selected.selects(*s.endpoint)) {
         let (service, health) = (&monitor.services()[id.vs as usize], monitor.server(id).health());
@@ -35,7 +35,6 @@ pub(crate) fn roll_state(monitor: &Monitor, selected: Drained) -> Result<RollSta
             state.weak_checks = Some(format!("{} has {checks}", *server.endpoint));
         }
         state.is_passing &= monitor.is_passing(id);
-        state.failed_attempts += monitor.checks_of(id).map(|check| check.attempts.failed()).sum::<u64>();
         state.real_servers.extend(vs.real_servers.iter().map(|other| other.endpoint.addr));
         for key in service.keys() {
             if let ServiceKey::Addr { vip, .. } = key {

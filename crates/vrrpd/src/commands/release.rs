@@ -11,7 +11,7 @@ use lvs_protocol::vrrpd::control_protocol::Command;
 use lvs_protocol::vrrpd::{Report, Router, State, TrackerKind};
 use nix::sys::signal::Signal::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 
-use super::client::{change, finish, message, read, send};
+use super::client::{change, finish, read};
 use super::copy_notices::CopyNotices;
 use super::other_directors::{require_vips_elsewhere, warn_about_differences};
 use super::output::print_error;
@@ -28,14 +28,6 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Debug, thiserror::Error)]
 #[error("interrupted: the release is undone")]
 struct Interrupted;
-
-/// The daemon is older than `--copy-timeout`.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "nothing is changed, because the running vrrpd is too old for --copy-timeout\nhelp: omit the option, or stop \
-     the daemon, which limits the copy to four seconds"
-)]
-struct CopyTimeoutUnsupported;
 
 /// Runs `vrrpd release`. Waits until the VIPs have moved, and reports what did not move with them.
 pub(super) fn release(
@@ -141,10 +133,11 @@ fn outcome(router: &Router, waited: f64) -> Option<String> {
 /// Sends the command that starts the release, and returns the daemon's message.
 fn request_release(socket: &str, instance: Option<&str>, copy_timeout: Option<Duration>) -> Result<String> {
     let instance = instance.map(str::to_owned);
-    let Some(copy_timeout) = copy_timeout else { return change(socket, &Command::Release(instance)) };
-    let response = send(socket, &Command::TimedRelease { instance, copy_timeout })?;
-    ensure!(!response.is_unsupported(), CopyTimeoutUnsupported);
-    message(response)
+    let command = match copy_timeout {
+        Some(copy_timeout) => Command::TimedRelease { instance, copy_timeout },
+        None => Command::Release(instance),
+    };
+    change(socket, &command)
 }
 
 /// Warns if a director that can serve has been succeeded by a router of priority 1 in the last `waited` seconds. That is no

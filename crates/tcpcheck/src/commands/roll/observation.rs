@@ -34,7 +34,7 @@ pub(super) enum Failure {
 /// because a long roll would otherwise fail on any sporadic error.
 pub(super) fn after_settling(state: &RollState, since: Time) -> Verdict {
     let verdict = without_outages(state, since);
-    let went_down = is_after(state.history.unwrap_or_default().went_down, since);
+    let went_down = is_after(state.history.went_down, since);
     if went_down && verdict != Verdict::Failed(Failure::Refused) {
         return Verdict::Failed(Failure::WentDown);
     }
@@ -43,7 +43,7 @@ pub(super) fn after_settling(state: &RollState, since: Time) -> Verdict {
 
 /// Like [`after_settling`], but counts only refusals and present failures.
 pub(super) fn without_outages(state: &RollState, since: Time) -> Verdict {
-    let history = state.history.unwrap_or_default();
+    let history = state.history;
     if is_after(history.latest.refusal, since) {
         Verdict::Failed(Failure::Refused)
     } else if state.is_passing {
@@ -58,7 +58,7 @@ pub(super) fn without_outages(state: &RollState, since: Time) -> Verdict {
 /// Returns true if a server began to respond with 503 during the `update` of another, has recovered, and has had no other
 /// failure that counts after `since`. A replica does so while the updated one copies its data.
 pub(super) fn has_only_paused(state: &RollState, since: Time, update: &Range<Time>) -> bool {
-    let latest = state.history.unwrap_or_default().latest;
+    let latest = state.history.latest;
     latest.first_503.is_some_and(|began| update.contains(&Time::from_nanos(began)))
         && !is_after(latest.down_without_503, since)
         && !matches!(without_outages(state, since), Verdict::Failed(_))
@@ -71,8 +71,6 @@ fn is_after(nanoseconds: Option<u64>, time: Time) -> bool {
 /// The observation of a server that has just returned to service.
 pub(super) struct Settling {
     resumed: Time,
-    /// The count of failed attempts at `resumed`, which is all that an older daemon reports.
-    failed_attempts: u64,
     /// When the settling has last started.
     started: Time,
     restarts: u32,
@@ -85,10 +83,9 @@ impl Settling {
     pub(super) fn new(state: &RollState, now: Time) -> Self {
         Self {
             resumed: now,
-            failed_attempts: state.failed_attempts,
             started: now,
             restarts: 0,
-            last_timeout: state.history.and_then(|history| history.latest.single_timeout),
+            last_timeout: state.history.latest.single_timeout,
             is_recovering: false,
         }
     }
@@ -104,10 +101,7 @@ impl Settling {
         if matches!(verdict, Verdict::Failed(_)) {
             return verdict;
         }
-        let Some(history) = state.history else {
-            let has_failed = state.failed_attempts > self.failed_attempts;
-            return if has_failed { Verdict::Failed(Failure::Other) } else { verdict };
-        };
+        let history = state.history;
         if is_after(history.latest.other, self.resumed) {
             return Verdict::Failed(Failure::Other);
         }
@@ -132,13 +126,13 @@ mod tests {
     use super::*;
 
     fn passing_after(latest: FailureTimes) -> RollState {
-        let history = Some(CheckHistory { latest, ..CheckHistory::default() });
+        let history = CheckHistory { latest, ..CheckHistory::default() };
         RollState { is_passing: true, history, ..RollState::default() }
     }
 
     fn timed_out(time: u64, has_recovered: bool) -> RollState {
         let latest = FailureTimes { single_timeout: Some(time), ..FailureTimes::default() };
-        let history = Some(CheckHistory { latest, is_only_slow: !has_recovered, ..CheckHistory::default() });
+        let history = CheckHistory { latest, is_only_slow: !has_recovered, ..CheckHistory::default() };
         RollState { is_passing: has_recovered, history, ..RollState::default() }
     }
 
@@ -167,7 +161,7 @@ mod tests {
     #[test]
     fn crash_counts_unless_it_precedes_the_settling() {
         let refused = passing_after(FailureTimes { refusal: Some(20), ..FailureTimes::default() });
-        let history = Some(CheckHistory { went_down: Some(20), ..CheckHistory::default() });
+        let history = CheckHistory { went_down: Some(20), ..CheckHistory::default() };
         let was_down = RollState { history, ..refused.clone() };
         for (state, failure) in [(refused, Failure::Refused), (was_down, Failure::WentDown)] {
             assert_eq!(after_settling(&state, at(10)), Verdict::Failed(failure));
@@ -190,13 +184,5 @@ mod tests {
         ] {
             assert_eq!(has_only_paused(&state, at(10), &(at(20)..at(30))), expected, "{state:?}");
         }
-    }
-
-    #[test]
-    fn any_failed_attempt_of_an_older_daemon_fails_the_settling() {
-        let state = |failed_attempts| RollState { is_passing: true, failed_attempts, ..RollState::default() };
-        let mut settling = Settling::new(&state(3), at(10));
-        assert_eq!(settling.observe(&state(3), at(20)), Verdict::Passing);
-        assert_eq!(settling.observe(&state(4), at(30)), Verdict::Failed(Failure::Other));
     }
 }

@@ -37,16 +37,12 @@ enum Turn {
 
 /// Moves the servers that an update may repair to the front, and otherwise keeps the order.
 pub(super) fn sort_plan(plan: &mut [(Drained, RollState)]) {
-    plan.sort_by_key(|(_, state)| match (state.drained_by, is_down(state), &state.needed_by) {
+    plan.sort_by_key(|(_, state)| match (state.drained_by, state.history.is_down, &state.needed_by) {
         (Some(DrainOwner::Roll), ..) => Turn::Unfinished,
         (_, true, None) => Turn::Down,
         (_, true, Some(_)) => Turn::DownButNeeded,
         (_, false, _) => Turn::Working,
     });
-}
-
-fn is_down(state: &RollState) -> bool {
-    state.history.map_or(!state.is_passing, |history| history.is_down)
 }
 
 /// Checks the servers that a roll will update, in that order.
@@ -72,7 +68,7 @@ pub(super) fn check_plan(plan: &[(Drained, RollState)], host: &LocalVips) -> Res
 /// Checks that every service of the server works without it.
 pub(super) fn check_capacity(server: Drained, state: &RollState) -> Result<(), Refusal> {
     match state.needed_by.clone() {
-        Some(service) if is_down(state) => Err(Refusal::DownButNeeded(server, service)),
+        Some(service) if state.history.is_down => Err(Refusal::DownButNeeded(server, service)),
         Some(service) => Err(Refusal::Needed(server, service)),
         None => Ok(()),
     }
@@ -86,6 +82,8 @@ pub(super) fn check_vips(server: Drained, state: &RollState, host: &LocalVips) -
 
 #[cfg(test)]
 mod tests {
+    use lvs_protocol::tcpcheck::CheckHistory;
+
     use super::*;
 
     fn check(states: &[&RollState]) -> Result<(), Refusal> {
@@ -95,8 +93,9 @@ mod tests {
 
     #[test]
     fn a_needed_server_is_accepted_only_after_one_that_the_roll_may_repair() {
-        let down = RollState::default();
-        let spare = RollState { is_passing: true, ..down.clone() };
+        let history = CheckHistory { is_down: true, ..CheckHistory::default() };
+        let down = RollState { history, ..RollState::default() };
+        let spare = RollState { is_passing: true, ..RollState::default() };
         let needed = RollState { needed_by: Some("web".to_owned()), ..spare.clone() };
         let unfinished = RollState { drained_by: Some(DrainOwner::Roll), ..needed.clone() };
         assert!(matches!(check(&[&spare, &needed]), Err(Refusal::Needed(..))));

@@ -45,9 +45,7 @@ impl Sharing {
             cluster.is_relayed = true;
             cluster.is_backup |= review.is_backup;
             cluster.is_master |= review.is_master;
-            if let Some(masters) = &review.masters {
-                cluster.masters.get_or_insert_default().extend(masters);
-            }
+            cluster.masters.get_or_insert_default().extend(&review.masters);
         }
         cluster
     }

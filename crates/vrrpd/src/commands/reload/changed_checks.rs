@@ -19,15 +19,15 @@ pub(super) fn tcpcheck_daemons() -> impl Iterator<Item = Client> {
 pub(super) fn wait(is_strict: bool) -> Result<Vec<String>> {
     if is_strict {
         for daemon in tcpcheck_daemons() {
-            // The next request reports a daemon that is too old or does not respond.
+            // The next request reports a daemon that does not respond.
             let _ = daemon.send(&Request::SkipWarmup);
         }
     }
     let wait = Wait::start(MAX_WAIT)?;
-    let mut services = unproven_services(is_strict)?;
+    let mut services = unproven_services()?;
     while services.iter().any(|service| service.is_pending) {
         match wait.pause(POLL_INTERVAL) {
-            Ok(()) => services = unproven_services(is_strict)?,
+            Ok(()) => services = unproven_services()?,
             Err(WaitError::TimedOut) => break,
             Err(e) => return Err(e.into()),
         }
@@ -43,12 +43,11 @@ pub(super) fn wait(is_strict: bool) -> Result<Vec<String>> {
     Ok(failed.into_iter().map(warning).collect())
 }
 
-fn unproven_services(is_strict: bool) -> Result<Vec<UnprovenService>> {
+fn unproven_services() -> Result<Vec<UnprovenService>> {
     let mut services = Vec::new();
     for daemon in tcpcheck_daemons() {
         match daemon.unproven_services() {
             Err(ClientError::NotRunning(_)) => {}
-            Err(ClientError::Unsupported) if !is_strict => {}
             result => services.extend(result.context("tcpcheck")?),
         }
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use lvs_core::sys::output::Results;
 use lvs_protocol::config_source::how_to_start;
-use lvs_protocol::options_file::{Daemon, old_daemon_warning};
+use lvs_protocol::options_file::Daemon;
 use lvs_protocol::tcpcheck::{self, WARNING_PREFIX};
 use lvs_protocol::vrrpd::control_protocol::{self, ClientError, Command};
 use lvs_protocol::vrrpd::run_dir;
@@ -59,7 +59,7 @@ pub(super) fn all(socket: &str, is_strict: bool) -> ExitCode {
     ExitCode::from(u8::from(has_failed))
 }
 
-/// Runs `vrrpd reload --pid`. A `keepalived` command without a control socket, such as an older one, gets SIGHUP.
+/// Runs `vrrpd reload --pid`. A `keepalived` command without a control socket gets SIGHUP.
 pub(super) fn process(pid: i32) -> ExitCode {
     let parents = parent_socket::running(Some(pid)).unwrap_or_default();
     let result = parents.iter().find_map(|path| reload("keepalived", path, &Command::Reload));
@@ -88,27 +88,16 @@ fn reload_each(socket: &str, verification: &mut Verification<'_>) -> Result<Vec<
 fn reload(name: &str, path: &Path, command: &Command) -> Option<Result<String>> {
     Some(match control_protocol::send(path, command) {
         Err(ClientError::NotRunning(_)) => return None,
-        Ok(response) if *command == Command::ReloadAll && response.is_unsupported() => {
-            reload(name, path, &Command::Reload)?.map(|text| from_old_daemon(Daemon::Vrrpd, &text))
-        }
         Ok(response) => message(response),
         Err(e) => Err(e).context(format!("cannot reload {name}")),
     })
 }
 
 fn reload_tcpcheck(daemon: &tcpcheck::Client) -> Option<Result<String>> {
-    let result = match daemon.send(&tcpcheck::Request::ReloadAll) {
-        Err(tcpcheck::ClientError::NotRunning(_)) => return None,
-        Err(tcpcheck::ClientError::Unsupported) => {
-            daemon.send(&tcpcheck::Request::Reload).map(|text| from_old_daemon(Daemon::Tcpcheck, &text))
-        }
-        result => result,
-    };
-    Some(result.context("tcpcheck"))
-}
-
-fn from_old_daemon(daemon: Daemon, response: &str) -> String {
-    old_daemon_warning(daemon).unwrap_or_default() + response
+    match daemon.send(&tcpcheck::Request::ReloadAll) {
+        Err(tcpcheck::ClientError::NotRunning(_)) => None,
+        result => Some(result.context("tcpcheck")),
+    }
 }
 
 fn print_result(result: Result<String>) -> ExitCode {

@@ -244,7 +244,7 @@ fn review_of(instances: &[Instance], directors: Vec<IpAddr>) -> Review {
     let (is_backup, is_master) = roles(instances);
     let active = instances.iter().filter(|instance| !instance.retired);
     let masters = active.filter_map(|instance| instance.router.master()).collect();
-    Review { directors, is_backup, is_master, masters: Some(masters) }
+    Review { directors, is_backup, is_master, masters }
 }
 
 /// Returns whether any instance lacks its VIPs, and whether any holds them.
