@@ -57,7 +57,7 @@ pub struct Validated<'a> {
     advert: Advert,
     header: IpHeader,
     packet: Packet<Addresses<'a>>,
-    ah: Option<auth_ah::Sequence>,
+    ah: Option<u32>,
     signature: Verified,
     old_checksum: bool,
     addresses_match: bool,
@@ -85,8 +85,12 @@ impl Instance {
     pub fn validate<'a>(&self, incoming: &Incoming<'a>, now: Time) -> Result<Validated<'a>, Reject> {
         let Incoming { header, message, ah_packet, is_captured } = *incoming;
         let filter = &self.spec.advert_filter;
-        let ah =
-            self.spec.ah_key.as_ref().map(|key| auth_ah::open(key, self.ah.number, ah_packet)).transpose()?;
+        let ah = self
+            .spec
+            .ah_key
+            .as_ref()
+            .map(|key| auth_ah::open(key, self.ah_sequence, ah_packet))
+            .transpose()?;
         let signature = self.auth.verify(self.spec.auth_hmac.as_ref(), message, header.src, Clocks::now)?;
         let parsed = Packet::parse_with_trailer(message, signature.trailer_bytes(), header.src, header.dst);
         let message = &message[..message.len() - signature.trailer_bytes()];
@@ -116,7 +120,7 @@ impl Instance {
     /// Updates the counters and the knowledge about the sender, and logs differences in its configuration.
     pub fn accept(&mut self, validated: &Validated<'_>, now: Time) {
         let Validated { advert, header, packet, ah, signature, old_checksum, addresses_match } = *validated;
-        self.ah = ah.unwrap_or(self.ah);
+        self.ah_sequence = ah.unwrap_or(self.ah_sequence);
         if let Some(offset_secs) = self.auth.accept(signature) {
             log_messages::clock_skew(self, header, offset_secs, now);
         }

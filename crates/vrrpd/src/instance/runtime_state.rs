@@ -9,7 +9,6 @@ use lvs_core::time::{Time, earliest};
 use crate::config::{Spec, Vip};
 use crate::instance::stats::Stats;
 use crate::instance::step_queue::HostWork;
-use crate::protocol::auth_ah;
 use crate::protocol::auth_hmac::Authenticator;
 use crate::protocol::foreign_routers::RecentPeers;
 use crate::protocol::router::Router;
@@ -56,7 +55,7 @@ pub struct Instance {
     /// The ID field of the last IPv4 header sent. It increments, as in keepalived.
     pub ip_id: u16,
     /// The highest AH sequence number sent or accepted.
-    pub ah: auth_ah::Sequence,
+    pub ah_sequence: u32,
     /// Senders whose advertised VIPs recently matched ours. For a grace period their advertisements are accepted even if the VIPs differ.
     pub(super) recent_peers: RecentPeers,
     /// True if the interface has had an address that is neither a VIP nor static since the last start or reload.
@@ -106,7 +105,7 @@ impl Instance {
             last_source: None,
             old_checksum: false,
             ip_id: 0,
-            ah: auth_ah::Sequence::default(),
+            ah_sequence: 0,
             recent_peers: RecentPeers::default(),
             has_had_own_address: false,
             usable_source: None,

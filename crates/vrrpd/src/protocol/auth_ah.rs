@@ -20,15 +20,6 @@ const ICV_OFFSET: usize = 12;
 const IPV4_HEADER_BYTES: usize = 20;
 const TTL_OFFSET: usize = 8;
 
-/// The sequence number of an AH packet and the variant of its ICV.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Sequence {
-    /// The value of the header's Sequence Number field.
-    pub number: u32,
-    /// True if the ICV of a unicast packet covers the TTL. Earlier releases of vrrpd send and accept only this variant.
-    pub covers_unicast_ttl: bool,
-}
-
 /// The fields of an outgoing IPv4 header that the ICV covers.
 #[derive(Clone, Copy, Debug)]
 pub struct Ipv4Header {
@@ -43,19 +34,19 @@ pub struct Ipv4Header {
 }
 
 /// Returns `advert` prefixed with an authentication header that is signed with `key`.
-pub fn seal(key: &[u8], sequence: Sequence, header: Ipv4Header, advert: &[u8]) -> Vec<u8> {
+pub fn seal(key: &[u8], sequence: u32, header: Ipv4Header, advert: &[u8]) -> Vec<u8> {
     let total = u16::try_from(IPV4_HEADER_BYTES + AH_BYTES + advert.len()).unwrap_or(u16::MAX);
     let mut packet = vec![0x45, 0];
     packet.extend_from_slice(&total.to_be_bytes());
     packet.extend_from_slice(&header.id.to_be_bytes());
-    let ttl = if header.dst.is_multicast() || sequence.covers_unicast_ttl { header.ttl } else { 0 };
+    let ttl = if header.dst.is_multicast() { header.ttl } else { 0 };
     packet.extend_from_slice(&[0, 0, ttl, PROTOCOL, 0, 0]);
     packet.extend_from_slice(&header.src.octets());
     packet.extend_from_slice(&header.dst.octets());
     // The length field counts 32-bit words, minus two. keepalived uses the source address as the SPI.
     packet.extend_from_slice(&[VRRP, (AH_BYTES / 4 - 2) as u8, 0, 0]);
     packet.extend_from_slice(&header.src.octets());
-    packet.extend_from_slice(&sequence.number.to_be_bytes());
+    packet.extend_from_slice(&sequence.to_be_bytes());
     packet.extend_from_slice(&[0; AH_BYTES - ICV_OFFSET]);
     packet.extend_from_slice(advert);
     let icv = mac(key, &packet).finalize().into_bytes();
@@ -73,7 +64,7 @@ pub fn advert(payload: &[u8]) -> &[u8] {
 ///
 /// # Errors
 /// Fails if the ICV is wrong (different password or modified packet), or if the sequence number is not above `last`.
-pub fn open(key: &[u8], last: u32, packet: &[u8]) -> Result<Sequence, Reject> {
+pub fn open(key: &[u8], last: u32, packet: &[u8]) -> Result<u32, Reject> {
     let start = packet.first().map_or(0, |first| usize::from(first & 0xf) * 4);
     let (Some(ah), true) = (packet.get(start..start + AH_BYTES), start >= IPV4_HEADER_BYTES) else {
         return Err(Reject::Forged);
@@ -86,17 +77,14 @@ pub fn open(key: &[u8], last: u32, packet: &[u8]) -> Result<Sequence, Reject> {
     }
     let is_authentic = |sealed: &[u8]| mac(key, sealed).verify_truncated_left(icv).is_ok();
     let is_unicast = !Ipv4Addr::new(packet[16], packet[17], packet[18], packet[19]).is_multicast();
+    // The ICV of a unicast packet may cover the TTL too: vrrpd 0.9.0 keeps sending that form once it has received it.
     let covers_ttl = is_authentic(&sealed);
     sealed[TTL_OFFSET] = 0;
     if !(covers_ttl || is_unicast && is_authentic(&sealed)) {
         return Err(Reject::Forged);
     }
     let number = u32::from_be_bytes(number);
-    if number > last {
-        Ok(Sequence { number, covers_unicast_ttl: is_unicast && covers_ttl })
-    } else {
-        Err(Reject::Repeated { number, last })
-    }
+    if number > last { Ok(number) } else { Err(Reject::Repeated { number, last }) }
 }
 
 fn mac(key: &[u8], packet: &[u8]) -> Hmac<Md5> {
@@ -126,36 +114,35 @@ mod tests {
     fn verifies_and_reproduces_keepalived_packets() {
         for (hex, number, id) in [(KEEPALIVED_PACKETS[0], 1, 1), (KEEPALIVED_PACKETS[1], 502, 2)] {
             let packet = bytes(hex);
-            assert_eq!(open(b"secret", 0, &packet), Ok(sequence(number)));
+            assert_eq!(open(b"secret", 0, &packet), Ok(number));
             let header = Ipv4Header { src: [10, 9, 0, 1].into(), dst: [224, 0, 0, 18].into(), ttl: 255, id };
-            assert_eq!(seal(b"secret", sequence(number), header, advert(&packet[20..])), packet[20..]);
+            assert_eq!(seal(b"secret", number, header, advert(&packet[20..])), packet[20..]);
         }
     }
 
-    fn sequence(number: u32) -> Sequence {
-        Sequence { number, covers_unicast_ttl: false }
-    }
-
     #[test]
-    fn unicast_packet_survives_a_router_and_the_earlier_form_is_recognized() {
+    fn unicast_packet_survives_a_router_and_its_icv_may_cover_the_ttl() {
         let multicast = bytes(KEEPALIVED_PACKETS[0]);
         let header = Ipv4Header { src: [10, 9, 0, 1].into(), dst: [10, 9, 1, 1].into(), ttl: 255, id: 1 };
-        let received = |sequence, ttl| {
-            let mut packet = [&multicast[..16], &header.dst.octets()].concat();
-            packet[TTL_OFFSET] = ttl;
-            packet.extend(seal(b"secret", sequence, header, advert(&multicast[20..])));
-            open(b"secret", 0, &packet)
-        };
-        assert_eq!(received(sequence(1), 254), Ok(sequence(1)));
-        let earlier = Sequence { number: 1, covers_unicast_ttl: true };
-        assert_eq!(received(earlier, 255), Ok(earlier));
+        let mut packet = [&multicast[..16], &header.dst.octets()].concat();
+        packet[TTL_OFFSET] = 254;
+        packet.extend(seal(b"secret", 1, header, advert(&multicast[20..])));
+        assert_eq!(open(b"secret", 0, &packet), Ok(1));
+
+        let icv = IPV4_HEADER_BYTES + ICV_OFFSET..IPV4_HEADER_BYTES + AH_BYTES;
+        for part in [1..2, 10..12, icv.clone()] {
+            packet[part].fill(0);
+        }
+        let with_ttl = mac(b"secret", &packet).finalize().into_bytes();
+        packet[icv].copy_from_slice(&with_ttl[..AH_BYTES - ICV_OFFSET]);
+        assert_eq!(open(b"secret", 0, &packet), Ok(1));
     }
 
     #[test]
     fn rejects_replayed_and_modified_packets() {
         let packet = bytes(KEEPALIVED_PACKETS[1]);
         assert_eq!(open(b"secret", 502, &packet), Err(Reject::Repeated { number: 502, last: 502 }));
-        assert_eq!(open(b"secret", 501, &packet), Ok(sequence(502)));
+        assert_eq!(open(b"secret", 501, &packet), Ok(502));
         assert_eq!(open(b"geheim", 0, &packet), Err(Reject::Forged));
         // The offsets of the priority and the sequence number.
         for offset in [46, 31] {

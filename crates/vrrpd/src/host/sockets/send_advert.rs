@@ -68,11 +68,11 @@ impl NetworkIo {
 
         let mut result = Ok(());
         // All peers get the same sequence number, which must exceed that of the previous master.
-        instance.ah.number = instance.ah.number.wrapping_add(1);
+        instance.ah_sequence = instance.ah_sequence.wrapping_add(1);
         let mut sign = instance.auth.signer(spec.auth_hmac.as_ref(), src, Clocks::now);
         for (dst, ttl, mac) in targets {
             // A router that also receives the multicast would reject a copy with the same number as a replay.
-            instance.ah.number = instance.ah.number.wrapping_add(u32::from(mac.is_some()));
+            instance.ah_sequence = instance.ah_sequence.wrapping_add(u32::from(mac.is_some()));
             if mac.is_some() {
                 sign = instance.auth.signer(spec.auth_hmac.as_ref(), src, Clocks::now);
             }
@@ -84,7 +84,7 @@ impl NetworkIo {
             sign(&mut self.packet, dst);
             if let (Some(key), IpAddr::V4(src), IpAddr::V4(dst)) = (&spec.ah_key, src, dst) {
                 let header = Ipv4Header { src, dst, ttl, id: instance.ip_id };
-                self.packet = auth_ah::seal(key, instance.ah, header, &self.packet);
+                self.packet = auth_ah::seal(key, instance.ah_sequence, header, &self.packet);
             }
 
             let route = Route { src, dst, ttl, id: instance.ip_id };
