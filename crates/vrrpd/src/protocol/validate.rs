@@ -217,7 +217,7 @@ impl AdvertFilter {
             return Err(Reject::OwnAddress);
         }
         self.check_header(header)?;
-        // Always accept VRRPv3 over IPv6: it is the standard, and older vrrpd releases send it even with `version 2`.
+        // Always accept VRRPv3 over IPv6, even with `version 2`, because it is the standard.
         let advert = Advert { src: header.src, priority: packet.priority, interval: packet.interval };
         if packet.version == Version::V3 && header.src.is_ipv6() {
             return Ok(advert);

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! The port of each VIP is the VRID of its instance. The checksums have 8 bytes each, and are absent if they are unknown.
-//! There is one VIP checksum for each named VIP, which covers all VIPs of its instance. Earlier releases send none.
+//! There is one VIP checksum for each named VIP, which covers all VIPs of its instance.
 //! Further bytes are ignored, so a later release can add to the message.
 
 use std::collections::BTreeMap;
@@ -213,15 +213,6 @@ mod tests {
                 "{ours} and {theirs}"
             );
         }
-    }
-
-    #[test]
-    fn message_of_an_earlier_release_has_no_vip_checksum() {
-        let own = spec(51, &["10.0.0.9/32"]);
-        let datagram = message(&[&own]).encode().concat();
-        let received = ChecksumMessage::decode(&datagram[..datagram.len() - 8]).unwrap();
-        assert!(received.shares(&own) && received.checksums.is_some());
-        assert_eq!(received.vips_for(&own), None);
     }
 
     #[test]

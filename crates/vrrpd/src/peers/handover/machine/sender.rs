@@ -352,12 +352,8 @@ impl Sender {
             Some(_) => Kind::CopyingUrgently,
             None => Kind::Copied,
         };
-        for Member { stage, target, vips } in self.unfinished() {
+        for Member { target, vips, .. } in self.unfinished() {
             send(out, target, with_ports(kind, vips, facts));
-            // This is the only notice that keeps vrrpd 0.2.0 waiting.
-            if !matches!(stage, Stage::Serving(_)) {
-                send(out, target, Message::new(Kind::Telling, vips));
-            }
         }
         // Instances without services, such as a gateway, have no channel of their own, but must wait too.
         let channels: BTreeSet<_> = self.unfinished().map(|member| member.target.channel()).collect();

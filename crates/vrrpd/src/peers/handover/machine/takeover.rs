@@ -16,7 +16,7 @@ const FIRST_NOTICE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The shorter wait for the old master's first handover notice on a host that is also a real server, whose TCP replies
 /// are dropped meanwhile.
 const REAL_SERVER_NOTICE_TIMEOUT: Duration = Duration::from_millis(400);
-/// The wait for the first notice of a preempted master that has offered nothing. vrrpd 0.2.0 sends one at once.
+/// The wait for the first notice of a preempted master that has offered nothing.
 const UNKNOWN_MASTER_TIMEOUT: Duration = Duration::from_millis(100);
 /// How long to wait for each further handover notice from the old master.
 const NEXT_NOTICE_TIMEOUT: Duration = Duration::from_secs(3);
