@@ -10,11 +10,8 @@ use lab::fixtures::director_pair::DirectorPair;
 use lab::fixtures::vrrp_routers::{FILE, Program, VRRPD, holds};
 use lab::tools::traffic::connect;
 use lab::{Host, SECONDS, pause, wait};
-use lvs_core::ipvs::connection::{self, Connection};
-use lvs_core::ipvs::wire::sync::{GROUP, PORT, Packer, Servers, record};
-use lvs_core::rule::NoNames;
+use lvs_core::ipvs::wire::sync::{GROUP, PORT};
 use lvs_core::sys::clock;
-use lvs_core::table_file::TableFile;
 use lvs_protocol::vrrpd::{ConnectionSync, SyncState};
 use socket2::SockRef;
 
@@ -183,42 +180,6 @@ fn sync_connections_keeps_400_connections_of_five_seconds_through_a_crash() {
     master.power_off();
     wait(TIMEOUT, "the failover", || holds(backup));
     assert_eq!(streams.iter().map(tcp_server).collect::<Vec<_>>(), before);
-}
-
-/// Sends the backup a closed connection from this client port, as if `master` had synchronized it.
-fn send_closed_connection(master: &Host, client_port: u16, expires: u64) {
-    let line = format!("TCP C0A80832 {client_port:04X} C0A80F6F 0050 C0A80F66 0050 FIN_WAIT 0");
-    let entry = Connection { expires, ..connection::parse(&line).unwrap() };
-    let servers = Servers::new(&TableFile::parse("rules", TABLE, &NoNames).table);
-    let mut packer = Packer::new(51);
-    assert_eq!(packer.push(&record(&entry, &servers).unwrap()), None);
-
-    let socket = master.on_net(|| UdpSocket::bind("0.0.0.0:0").unwrap());
-    SockRef::from(&socket).bind_device(Some(b"ens192")).unwrap();
-    socket.set_multicast_loop_v4(false).unwrap();
-    socket.send_to(&packer.finish().unwrap(), (GROUP, PORT)).unwrap();
-}
-
-#[test]
-fn a_new_master_does_not_pass_on_an_endless_entry() {
-    let pair = boot(["", ""]);
-    let [first, second] = &pair.directors;
-    load_table(second);
-    let command = "vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111 --sync-connections";
-    let _daemons = [first.spawn(&format!("{command} --priority 150")), second.spawn(command)];
-    wait(3 * TIMEOUT, "the backup to be in sync", || holds(first) && is_in_sync(second));
-
-    let (endless, ordinary) = (40_000, 40_001);
-    let has = |director: &Host, port: u16| {
-        director.ok("cat /proc/net/ip_vs_conn").contains(&format!(" {port:04X} C0A80F6F "))
-    };
-    send_closed_connection(first, endless, u64::MAX);
-    send_closed_connection(first, ordinary, 600);
-    wait(TIMEOUT, "both entries on the backup", || has(second, endless) && has(second, ordinary));
-
-    first.ok("vrrpd release");
-    wait(3 * TIMEOUT, "a transfer from the new master", || is_in_sync(first) && has(first, ordinary));
-    assert!(!has(first, endless));
 }
 
 #[test]

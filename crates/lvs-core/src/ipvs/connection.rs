@@ -31,15 +31,6 @@ pub struct Connection<'a> {
     pub engine: Option<(&'a str, &'a str)>,
 }
 
-impl Connection<'_> {
-    pub(super) fn with_overdue_as_0(mut self) -> Self {
-        if self.expires > MAX_EXPIRES_SECS {
-            self.expires = 0;
-        }
-        self
-    }
-}
-
 /// Reads the next line of the connection table into `line`. Returns `None` at the end.
 ///
 /// Invalid UTF-8 is replaced, because persistence engine data comes from clients and may contain any bytes.
@@ -53,16 +44,12 @@ pub fn next_line<'a>(list: &mut impl BufRead, line: &'a mut Vec<u8>) -> io::Resu
 
 /// Parses one line of the connection table. Returns `None` for the header and for malformed lines.
 pub fn parse(line: &str) -> Option<Connection<'_>> {
-    parse_as_listed(line).map(Connection::with_overdue_as_0)
-}
-
-/// Like [`parse`], but returns the time that the kernel has printed.
-pub(super) fn parse_as_listed(line: &str) -> Option<Connection<'_>> {
     let mut words = line.split_ascii_whitespace();
     let protocol = words.next()?;
     let mut endpoint = || Some(Endpoint { addr: address(words.next()?)?, port: hex16(words.next()?)? });
     let (client, virtual_service, server) = (endpoint()?, endpoint()?, endpoint()?);
-    let (state, expires) = (words.next()?, words.next()?.parse().ok()?);
+    let (state, listed) = (words.next()?, words.next()?.parse().ok()?);
+    let expires = if listed > MAX_EXPIRES_SECS { 0 } else { listed };
     let engine = words.next().map(|name| (name, words.next().unwrap_or_default()));
     Some(Connection { protocol, client, virtual_service, server, state, expires, engine })
 }

@@ -3,7 +3,6 @@
 
 pub mod connection;
 pub mod error_messages;
-pub mod expiry;
 pub mod fake;
 mod interface;
 pub mod load;

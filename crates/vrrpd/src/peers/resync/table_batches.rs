@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use lvs_core::ipvs::expiry::parse_for_sync;
+use lvs_core::ipvs::connection;
 use lvs_core::ipvs::wire::sync::{Packer, Refresh};
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
@@ -48,7 +48,7 @@ impl Transfer {
                 is_done = true;
                 break;
             };
-            let Some(entry) = parse_for_sync(&line) else { continue };
+            let Some(entry) = connection::parse(&line) else { continue };
             let address = entry.virtual_service.addr;
             if !scope.includes(address, self.services.has_address(address)) {
                 continue;

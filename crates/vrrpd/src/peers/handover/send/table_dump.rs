@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use lvs_core::ipvs::connection::Connection;
-use lvs_core::ipvs::expiry::parse_for_sync;
+use lvs_core::ipvs::connection::{self, Connection};
 use lvs_core::ipvs::wire::sync::records;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::Poll;
@@ -110,7 +109,7 @@ pub(in crate::peers) fn send_connections(
                 (is_over, tally.is_complete) = (true, listing.is_exact);
                 break;
             };
-            let Some(c) = parse_for_sync(&line) else { continue };
+            let Some(c) = connection::parse(&line) else { continue };
             if pass != Pass::Long || c.state != "FIN_WAIT" {
                 send(&c, outbox, &mut tally)?;
             }
