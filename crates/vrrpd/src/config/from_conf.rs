@@ -212,8 +212,6 @@ fn garp(garp: &model::Garp, is_minimal: bool) -> Garp {
         lower_prio_repeat: *garp.lower_prio_repeat,
         lower_prio_delay: *garp.lower_prio_delay,
         extra_if: *garp.extra_if,
-        spread: true,
-        late_follow_up: true,
     };
     if is_minimal {
         Garp { master_repeat: 1, master_delay: zero, lower_prio_repeat: 1, lower_prio_delay: zero, ..full }

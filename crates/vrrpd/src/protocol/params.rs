@@ -55,10 +55,8 @@ pub struct Params {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OwnerElection {
-    /// The behavior in the recordings of releases up to 0.2.0.
-    #[default]
-    Never,
     /// When it recovers from a fault.
+    #[default]
     AfterFault,
     /// Also when it starts, because of an explicit `state BACKUP`.
     AtStartAndAfterFault,
@@ -86,13 +84,6 @@ pub struct Garp {
     /// The interval of gratuitous ARP on interfaces that carry no advertisements, while master. Zero disables it.
     #[serde(default, rename = "extra")]
     pub extra_if: Duration,
-    /// If true, the follow-up gratuitous ARP packets after a takeover from a live master count towards `master_repeat`.
-    /// False only when replaying a recording from an older vrrpd, which sent them in addition.
-    #[serde(default)]
-    pub spread: bool,
-    /// If true and `master_repeat` is 1, the follow-up packet comes late. False only when replaying an older recording.
-    #[serde(default)]
-    pub late_follow_up: bool,
 }
 
 impl Default for Garp {
@@ -106,8 +97,6 @@ impl Default for Garp {
             lower_prio_repeat: 5,
             lower_prio_delay: five,
             extra_if: Duration::ZERO,
-            spread: true,
-            late_follow_up: true,
         }
     }
 }

@@ -280,7 +280,6 @@ impl Router {
         }
         self.become_backup(cause, now, out);
         let waits = match self.params.owner_election {
-            OwnerElection::Never => false,
             OwnerElection::AfterFault => cause == Cause::Recovered,
             OwnerElection::AtStartAndAfterFault => cause != Cause::Resumed,
         };

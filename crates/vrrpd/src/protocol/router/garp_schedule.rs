@@ -26,10 +26,9 @@ impl Router {
         let garp = self.params.garp;
         let (burst, first_follow_up) = match (self.predecessor(), garp.master_repeat) {
             (None, all) => (all, None),
-            (Some(_), all) if !garp.spread => (all, Some(FOLLOW_UP_GARP_DELAY)),
             // The last follow-up is always sent, because the old master answers ARP for a moment after the burst.
-            (Some(_), 1) if garp.late_follow_up => (1, Some(LATE_GARP_DELAY)),
-            (Some(_), all @ 0..=2) => (all.min(1), Some(FINAL_GARP_DELAY)),
+            (Some(_), 1) => (1, Some(LATE_GARP_DELAY)),
+            (Some(_), all @ (0 | 2)) => (all.min(1), Some(FINAL_GARP_DELAY)),
             (Some(_), 3) => (1, Some(FOLLOW_UP_GARP_DELAY * 4)),
             (Some(_), all) => (all - 3, Some(FOLLOW_UP_GARP_DELAY)),
         };
@@ -45,7 +44,7 @@ impl Router {
         self.timers.garp_refresh = (!garp.refresh.is_zero()).then(|| now + garp.refresh);
         self.timers.extra_garp = (!garp.extra_if.is_zero()).then(|| now + garp.extra_if);
         // The follow-ups also answer the old master's last advertisement.
-        self.lower_garp_until = first_follow_up.filter(|_| garp.spread).map(|_| now + FINAL_GARP_DELAY);
+        self.lower_garp_until = first_follow_up.map(|_| now + FINAL_GARP_DELAY);
         self.timers.final_garp = first_follow_up.map(|delay| now + delay);
     }
 

@@ -55,7 +55,6 @@ fn address_owner_becomes_master_immediately() {
 #[test]
 fn address_owner_waits_for_an_election_where_keepalived_does() {
     for (owner_election, at_start, after_fault) in [
-        (OwnerElection::Never, State::Master, State::Master),
         (OwnerElection::AfterFault, State::Master, State::Backup),
         (OwnerElection::AtStartAndAfterFault, State::Backup, State::Backup),
     ] {
