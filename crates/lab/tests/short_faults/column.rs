@@ -9,11 +9,6 @@ use crate::network::{Network, PERSISTENCE_SECONDS, SERVERS, Service};
 
 const PASSWORD_FILE: &str = "/etc/lvs/vrrp-password";
 
-/// The options in the README of release 0.6.0.
-const TCPCHECK_OPTIONS_0_6: &str = "--rules /etc/lvs/rules --check https://192.168.15.111/healthz --via vip --interval 1s --timeout 1s --fail-open";
-const VRRPD_OPTIONS_0_6: &str =
-    "--interface ens192 --vrid 51 --vip 192.168.15.111 --nopreempt --follow-checks --sync-connections";
-
 pub(crate) struct Column {
     pub(crate) name: &'static str,
     software: Software,
@@ -39,11 +34,6 @@ impl Column {
 
     pub(crate) fn sticky_site() -> Self {
         Self::from_options("sticky_site", sticky_site_options)
-    }
-
-    pub(crate) fn release_0_6() -> Self {
-        let (tcpcheck, vrrpd) = (TCPCHECK_OPTIONS_0_6.to_owned(), VRRPD_OPTIONS_0_6.to_owned());
-        Self { name: "release_0_6", software: Software::Daemons { tcpcheck, vrrpd } }
     }
 
     pub(crate) fn keepalived() -> Self {

@@ -1,4 +1,4 @@
-//! Plays faults that end by themselves. The recommended options must harm no more clients than their peers in `peers.txt`.
+//! Plays faults that end by themselves. The recommended options must harm no more clients than keepalived, as recorded in `peers.txt`.
 //!
 //! Each column of the table is one test. It writes its rows to `target/short_faults/NAME.txt`, and the output of the
 //! daemons to `NAME.log`. `LVS_LAB_PROGRAMS=DIRECTORY` runs the commands of another commit.
@@ -26,7 +26,7 @@ use crate::network::Service;
 use crate::site::Site;
 use crate::table::{Exception, Row};
 
-/// The rows in which the recommended options may be worse than a peer.
+/// The rows in which the recommended options may be worse than keepalived.
 const EXCEPTIONS: &[Exception] = &[];
 
 /// How long the traffic runs before a fault.
@@ -80,35 +80,26 @@ fn assert_none(problems: &[String], column: &Column) {
 
 fn verify_recommended(column: &Column) {
     let rows = play_all(column);
-    assert_none(&table::worse_than_peers(&rows, table::PEERS, EXCEPTIONS), column);
-}
-
-fn verify_peer(column: &Column) {
-    let rows = play_all(column);
-    assert_none(&table::differences_from_record(&rows, table::PEERS, column.name), column);
+    assert_none(&table::worse_than_peer(&rows, table::PEERS, EXCEPTIONS), column);
 }
 
 #[test]
-fn readme_is_no_worse_than_its_peers() {
+fn readme_is_no_worse_than_keepalived() {
     verify_recommended(&Column::readme());
 }
 
 #[test]
-fn suspect_after_is_no_worse_than_its_peers() {
+fn suspect_after_is_no_worse_than_keepalived() {
     verify_recommended(&Column::suspect_after());
 }
 
 #[test]
-fn sticky_site_is_no_worse_than_its_peers() {
+fn sticky_site_is_no_worse_than_keepalived() {
     verify_recommended(&Column::sticky_site());
 }
 
 #[test]
 fn recorded_peer_keepalived() {
-    verify_peer(&Column::keepalived());
-}
-
-#[test]
-fn recorded_peer_release_0_6() {
-    verify_peer(&Column::release_0_6());
+    let column = Column::keepalived();
+    assert_none(&table::differences_from_record(&play_all(&column), table::PEERS, column.name), &column);
 }

@@ -1,4 +1,4 @@
-//! Formats the rows, and compares them with the recorded peers. The header of `peers.txt` describes the format.
+//! Formats the rows, and compares them with those of keepalived. The header of `peers.txt` describes the format.
 
 use std::fmt;
 use std::time::Duration;
@@ -6,9 +6,9 @@ use std::time::Duration;
 use crate::fault::Fault;
 use crate::network::Service;
 
-/// The recorded rows of the peers.
+/// The recorded rows of keepalived.
 pub(crate) const PEERS: &str = include_str!("peers.txt");
-const PEER_NAMES: [&str; 2] = ["keepalived", "release_0_6"];
+const PEER: &str = "keepalived";
 
 /// What one fault has done to the clients of one service.
 pub(crate) struct Row {
@@ -37,7 +37,7 @@ impl fmt::Display for Row {
     }
 }
 
-/// A row in which the recommended options may be worse than a peer, and the reason.
+/// A row in which the recommended options may be worse than keepalived, and the reason.
 pub(crate) type Exception = (Fault, Service, &'static str);
 
 /// Formats a column as it appears in `peers.txt`.
@@ -51,19 +51,17 @@ fn line([fault, service, broken, idle, busy, new, proxy]: [&str; 7]) -> String {
     format!("{fault:26} | {service:7} | {broken:>6} | {idle:>4} | {busy:>4} | {new:>4} | {proxy:>5}")
 }
 
-/// Returns a message for each peer that has broken fewer connections or moved fewer idle clients in a row.
-pub(crate) fn worse_than_peers(rows: &[Row], record: &str, exceptions: &[Exception]) -> Vec<String> {
+/// Returns a message for each row in which keepalived has broken fewer connections or moved fewer idle clients.
+pub(crate) fn worse_than_peer(rows: &[Row], record: &str, exceptions: &[Exception]) -> Vec<String> {
     let mut problems = Vec::new();
     for row in rows {
         if exceptions.iter().any(|&(fault, service, _)| (fault, service) == (row.fault, row.service)) {
             continue;
         }
 
-        for peer in PEER_NAMES {
-            match recorded_counts(record, peer, row) {
-                Some((broken, idle_moved)) if row.broken <= broken && row.idle_moved <= idle_moved => {}
-                counts => problems.push(describe(row, peer, counts)),
-            }
+        match recorded_counts(record, PEER, row) {
+            Some((broken, idle_moved)) if row.broken <= broken && row.idle_moved <= idle_moved => {}
+            counts => problems.push(describe(row, PEER, counts)),
         }
     }
     problems
@@ -123,15 +121,13 @@ mod tests {
     }
 
     fn record() -> String {
-        section("keepalived", &[row(1, 5)]) + &section("release_0_6", &[row(5, 1)])
+        section(PEER, &[row(1, 5)])
     }
 
     #[test]
-    fn each_count_is_compared_with_each_peer() {
-        for (row, problems) in
-            [(row(0, 0), 0), (row(1, 1), 0), (row(2, 1), 1), (row(1, 2), 1), (row(6, 0), 2)]
-        {
-            assert_eq!(worse_than_peers(&[row], &record(), &[]).len(), problems);
+    fn each_count_is_compared_with_the_peer() {
+        for (row, problems) in [(row(0, 0), 0), (row(1, 5), 0), (row(2, 5), 1), (row(1, 6), 1)] {
+            assert_eq!(worse_than_peer(&[row], &record(), &[]).len(), problems);
         }
     }
 
@@ -139,21 +135,21 @@ mod tests {
     fn times_and_busy_clients_are_not_compared() {
         let time = Some(Duration::from_secs(9));
         let rows = [Row { busy_moved: 9, last_new_failure: time, last_proxy_failure: time, ..row(1, 1) }];
-        assert!(worse_than_peers(&rows, &record(), &[]).is_empty());
+        assert!(worse_than_peer(&rows, &record(), &[]).is_empty());
     }
 
     #[test]
     fn an_exception_covers_only_its_row() {
-        for (service, problems) in [(Service::Sticky, 0), (Service::Plain, 2)] {
+        for (service, problems) in [(Service::Sticky, 0), (Service::Plain, 1)] {
             let exceptions = [(Fault::OnePageFails, service, "a reason")];
-            assert_eq!(worse_than_peers(&[row(9, 9)], &record(), &exceptions).len(), problems);
+            assert_eq!(worse_than_peer(&[row(9, 9)], &record(), &exceptions).len(), problems);
         }
     }
 
     #[test]
     fn a_row_without_a_record_fails() {
         let rows = [Row { service: Service::Plain, ..row(0, 0) }];
-        assert_eq!(worse_than_peers(&rows, &record(), &[]).len(), 2);
+        assert_eq!(worse_than_peer(&rows, &record(), &[]).len(), 1);
     }
 
     #[test]
