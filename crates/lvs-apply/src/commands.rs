@@ -5,10 +5,11 @@ use std::num::NonZero;
 use std::process::{Command, Output, Stdio};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::{env, io, thread};
+use std::{io, thread};
 
 use lvs_core::runtime::cli::WaitError;
 use lvs_core::sys::clock;
+use lvs_core::sys::process::sibling;
 use lvs_core::time::Time;
 use lvs_protocol::options_file::QueryError;
 use lvs_protocol::running_table::WriteError;
@@ -59,9 +60,7 @@ pub(crate) enum CommandError {
 
 /// Prepares a command. A program in the same directory as this one is preferred to one in `PATH`.
 fn command(program: &str, args: &[impl AsRef<str>]) -> Command {
-    let sibling =
-        env::current_exe().ok().map(|own| own.with_file_name(program)).filter(|path| path.is_file());
-    let mut command = Command::new(sibling.unwrap_or_else(|| program.into()));
+    let mut command = Command::new(sibling::program(program));
     command.args(args.iter().map(AsRef::as_ref)).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use std::{env, thread};
 
 use lvs_core::sys::clock;
+use lvs_core::sys::process::sibling;
 use lvs_core::time::Time;
 use serde::de::DeserializeOwned;
 
@@ -37,9 +38,7 @@ impl<T: DeserializeOwned> Job<T> {
     pub(crate) fn start(program: &str, args: &[&str]) -> Self {
         let words: Vec<_> = args.iter().copied().take_while(|arg| !arg.starts_with('-')).collect();
         let name = format!("{program} {}", words.join(" "));
-        let sibling =
-            env::current_exe().ok().map(|own| own.with_file_name(program)).filter(|path| path.is_file());
-        let mut command = Command::new(sibling.unwrap_or_else(|| program.into()));
+        let mut command = Command::new(sibling::program(program));
         command.args(args).arg("--json").stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         // The PATH of cron and of monitoring agents often lacks the directories of nft and iptables.
         command.env("PATH", env::var("PATH").unwrap_or_else(|_| "/usr/bin".to_owned()) + ":/usr/sbin:/sbin");

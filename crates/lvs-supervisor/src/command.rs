@@ -16,6 +16,7 @@ use lvs_core::sys::file::{self, Open};
 use lvs_core::sys::netns;
 use lvs_core::sys::output::{print, print_error, stderr, usage};
 use lvs_core::sys::process::daemonize::{Detached, Starter, detach};
+use lvs_core::sys::process::sibling;
 use lvs_core::sys::process::{capabilities, pid1_init};
 use lvs_core::sys::run_dir::Fallback;
 use nix::libc;
@@ -146,7 +147,7 @@ fn already_running(pid_file: &Path) -> u8 {
 fn flush(options: &Options) -> io::Result<u8> {
     namespace_and_settings(options).0.map_or(Ok(()), |name| netns::enter(&name))?;
     let _run_dir = Fallback::if_needed(options.fallback_run_dir()?);
-    let mut command = Command::new(supervised::program("vrrpd"));
+    let mut command = Command::new(sibling::program("vrrpd"));
     command.args(["flush", "--as-keepalived", "--socket", &options.socket]);
     // With --check alone, the configured addresses belong to another daemon.
     if options.vrrp || !options.check {

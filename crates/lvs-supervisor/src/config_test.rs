@@ -15,9 +15,9 @@ use lvs_core::runtime::scripts::job::{ScriptError, ScriptPolicy};
 use lvs_core::runtime::scripts::security::ProgramError;
 use lvs_core::sys::file::Open;
 use lvs_core::sys::output::stderr;
+use lvs_core::sys::process::sibling;
 
 use super::options::Options;
-use super::supervised::program;
 
 /// keepalived's exit status for an invalid configuration.
 const EXIT_INVALID_CONFIG: u8 = 5;
@@ -67,7 +67,8 @@ pub(super) fn run(options: &Options, log: Option<&Path>) -> io::Result<u8> {
     if !is_bad && !has_errors && has_services {
         // Only tcpcheck can validate the regular expressions of HTTP_GET.
         let id = options.config_id.iter().flat_map(|id| ["--config-id", id]);
-        let checked = Command::new(program("tcpcheck")).arg("check").args(id).arg(&options.file).output()?;
+        let checked =
+            Command::new(sibling::program("tcpcheck")).arg("check").args(id).arg(&options.file).output()?;
         if checked.status.code() == Some(2) {
             (text, status) = (String::from_utf8_lossy(&checked.stdout).into_owned(), EXIT_INVALID_CONFIG);
         }

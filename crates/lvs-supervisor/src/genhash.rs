@@ -6,8 +6,7 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 
 use lvs_core::sys::output::print_error;
-
-use super::supervised::program;
+use lvs_core::sys::process::sibling;
 
 /// The program name that selects the command.
 pub(super) const NAME: &str = "genhash";
@@ -24,7 +23,7 @@ pub(super) fn arguments(args: &[OsString]) -> Option<&[OsString]> {
 
 /// Replaces this process with genhash. Returns only if that fails.
 pub(super) fn run(arguments: &[OsString]) -> ExitCode {
-    let error = Command::new(program("tcpcheck")).arg0(NAME).args(arguments).exec();
+    let error = Command::new(sibling::program("tcpcheck")).arg0(NAME).args(arguments).exec();
     print_error(NAME, format_args!("cannot run tcpcheck: {error}"));
     ExitCode::FAILURE
 }

@@ -15,7 +15,7 @@ use lvs_core::conf::{Config, Diag};
 use lvs_core::runtime::config;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
-use lvs_core::sys::process::child;
+use lvs_core::sys::process::{child, sibling};
 use lvs_core::sys::run_dir::Fallback;
 use lvs_core::sys::signals::ReceivedSignal;
 use lvs_core::time::Time;
@@ -41,12 +41,6 @@ const CONFLICT_LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// How long a child may be silent before it is killed, as in the separate units. `WatchdogSec=` in the unit overrides it.
 const WATCHDOG_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_NOTIFICATION_BYTES: usize = 32 << 10;
-
-/// Returns the path of `name` in this executable's directory if it exists there, or else `name` for a PATH search.
-pub(super) fn program(name: &str) -> PathBuf {
-    let sibling = env::current_exe().ok().and_then(|own| Some(own.parent()?.join(name)));
-    sibling.filter(|path| path.is_file()).unwrap_or_else(|| name.into())
-}
 
 /// Returns the pid file of a child that the configuration needs, if another running keepalived owns that file.
 pub(super) fn pid_file_in_use(options: &Options) -> Option<PathBuf> {
@@ -197,7 +191,7 @@ impl Supervised {
     }
 
     fn start(&self, poll: &Poll, now: Time) -> io::Result<Process> {
-        let mut command = Command::new(program(self.name));
+        let mut command = Command::new(sibling::program(self.name));
         // Only the parent reports to systemd.
         command.args(&self.args).env_remove("NOTIFY_SOCKET");
         let (notifications, theirs) = UnixDatagram::pair()?;

@@ -14,4 +14,5 @@ pub mod pid1_init;
 pub(crate) mod privileged_launcher;
 pub mod proc_fs;
 pub mod sched_mlock;
+pub mod sibling;
 pub(crate) mod thread;
