@@ -1,5 +1,7 @@
 //! Parses a file creation mask as keepalived writes it.
 
+use crate::text::integer::c_unsigned;
+
 /// The names of the permission bits, from 0o400 down to 0o001.
 const BITS: [&str; 9] = ["IRUSR", "IWUSR", "IXUSR", "IRGRP", "IWGRP", "IXGRP", "IROTH", "IWOTH", "IXOTH"];
 
@@ -9,13 +11,7 @@ const BITS: [&str; 9] = ["IRUSR", "IWUSR", "IXUSR", "IRGRP", "IWGRP", "IXGRP", "
 /// Returns a hint about the valid forms.
 pub fn parse_umask(text: &str) -> Result<u32, &'static str> {
     let bit = |name: &str| BITS.iter().position(|known| *known == name.trim()).map(|at| 0o400 >> at);
-    let mask = match text.strip_prefix("0x") {
-        Some(hex) => u32::from_str_radix(hex, 16).ok(),
-        None if text.starts_with('0') => u32::from_str_radix(text, 8).ok(),
-        None => {
-            text.parse().ok().or_else(|| text.split('|').try_fold(0, |mask, name| Some(mask | bit(name)?)))
-        }
-    };
+    let mask = c_unsigned(text).or_else(|| text.split('|').try_fold(0, |mask, name| Some(mask | bit(name)?)));
     mask.filter(|mask| *mask <= 0o777).ok_or("write a number such as 022, or names such as IWGRP | IWOTH")
 }
 

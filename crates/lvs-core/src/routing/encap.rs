@@ -2,7 +2,8 @@
 
 use super::entry::{Attributes, Namespace, Value};
 use super::segments;
-use super::words::{Result, Words, number, octets};
+use super::words::{Result, Words, octets};
+use crate::text::integer::c_unsigned;
 
 const MPLS: u16 = 1;
 const IP: u16 = 2;
@@ -58,7 +59,7 @@ pub(super) fn parse(words: &mut Words<'_>) -> Result<(u16, Attributes)> {
 /// Encodes an MPLS label stack (RFC 3032).
 fn labels(word: &str) -> Option<Value> {
     const BOTTOM_OF_STACK: u32 = 1 << 8;
-    let entries = word.split('/').map(|label| number::<u32>(label)?.checked_mul(1 << 12));
+    let entries = word.split('/').map(|label| c_unsigned::<u32>(label)?.checked_mul(1 << 12));
     let mut entries: Vec<u32> = entries.collect::<Option<_>>()?;
     *entries.last_mut()? |= BOTTOM_OF_STACK;
     Some(Value::Bytes(entries.into_iter().flat_map(u32::to_be_bytes).collect()))

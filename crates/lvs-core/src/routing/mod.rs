@@ -15,8 +15,8 @@ mod words;
 pub use entry::{Entry, Object};
 pub(crate) use entry::{Namespace, Placement};
 pub use resolved::Resolved;
+pub(crate) use words::time;
 pub use words::{ParseError, without_names};
-pub(crate) use words::{number, time};
 
 #[cfg(test)]
 mod tests;

@@ -10,6 +10,7 @@ use super::uapi::{
 };
 use super::words::{self, Result, Words, octets};
 use crate::addr::Family;
+use crate::text::integer::c_unsigned;
 
 /// The TCP metrics. The first has the attribute type [`RTAX_MTU`], and the others follow in the kernel's order.
 const METRICS: [&str; 16] = [
@@ -60,7 +61,7 @@ pub(super) fn parse(route: &mut Entry, words: &mut Words<'_>) -> Result<()> {
         let is_multipath = !draft.hops.is_empty();
         let hop = draft.hops.last_mut().unwrap_or(&mut draft.first);
         if word == "weight" && is_multipath {
-            let weight = |word| words::number::<u16>(word)?.checked_sub(1)?.try_into().ok();
+            let weight = |word| c_unsigned::<u16>(word)?.checked_sub(1)?.try_into().ok();
             hop.hop.extra_weight = words.value("a number from 1 to 256", weight)?;
         } else if !hop.option(word, words)? && !draft.metric(word, words)? {
             draft.option(route, word, words)?;
@@ -99,7 +100,7 @@ impl Draft {
             "table" => set(TABLE, Value::U32(words.id(Namespace::Table)?)),
             "vrf" => set(TABLE, Value::U32(Id::Name(Namespace::Vrf, words.interface()?))),
             "metric" | "preference" | "priority" => {
-                let decimal = |word: &str| word.parse().ok().or_else(|| words::number(word));
+                let decimal = |word: &str| word.parse().ok().or_else(|| c_unsigned(word));
                 set(PRIORITY, Value::number(words.value("a number in the valid range", decimal)?));
             }
             "src" => {
@@ -111,7 +112,7 @@ impl Draft {
             "pref" => {
                 let names = [("medium", 0), ("high", 1), ("low", 3)];
                 let named = |word| names.iter().find(|(name, _)| *name == word).map(|(_, number)| *number);
-                let pref = words.value("low, medium or high", |word| named(word).or(words::number(word)))?;
+                let pref = words.value("low, medium or high", |word| named(word).or(c_unsigned(word)))?;
                 set(rta::PREF, Value::Bytes(vec![pref]));
             }
             "from" => route.from = words.prefix()?.map(words::network),

@@ -5,8 +5,9 @@ use super::route;
 use super::uapi::{
     FIB_RULE_INVERT, FLOW, FR_ACT_GOTO, FR_ACT_NOP, FR_ACT_TO_TBL, PRIORITY, RT_TABLE_MAIN, TABLE, fra, rtn,
 };
-use super::words::{Result, Words, number};
+use super::words::{Result, Words};
 use crate::addr::Family;
+use crate::text::integer::c_unsigned;
 
 pub(super) fn parse(rule: &mut Entry, words: &mut Words<'_>) -> Result<()> {
     rule.kind = FR_ACT_TO_TBL;
@@ -78,7 +79,7 @@ fn action(word: &str) -> Option<u8> {
 /// Parses a mark and its mask. The kernel's default mask is full, except for the mark 0.
 fn fwmark(word: &str) -> Option<(u32, u32)> {
     match word.split_once('/') {
-        Some((mark, mask)) => Some((number(mark)?, number(mask)?)),
-        None => number(word).map(|mark| (mark, if mark == 0 { 0 } else { u32::MAX })),
+        Some((mark, mask)) => Some((c_unsigned(mark)?, c_unsigned(mask)?)),
+        None => c_unsigned(word).map(|mark| (mark, if mark == 0 { 0 } else { u32::MAX })),
     }
 }

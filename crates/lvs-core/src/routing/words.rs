@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use super::entry::{Id, Namespace, Value};
 use crate::addr::{Family, Prefix};
+use crate::text::integer::c_unsigned;
 
 const MAX_INTERFACE_NAME_BYTES: usize = 15;
 const OPTIONS_WITH_NAME: [&str; 10] =
@@ -71,7 +72,7 @@ impl<'a> Words<'a> {
     }
 
     pub(super) fn number(&mut self, max: u32) -> Result<u32> {
-        self.value(&format!("a number from 0 to {max}"), |word| number(word).filter(|n| *n <= max))
+        self.value(&format!("a number from 0 to {max}"), |word| c_unsigned(word).filter(|n| *n <= max))
     }
 
     /// Reads one of `names`, and returns its index.
@@ -89,14 +90,14 @@ impl<'a> Words<'a> {
     }
 
     pub(super) fn tunnel_id(&mut self) -> Result<Value> {
-        Ok(Value::Bytes(self.value("a number", number::<u64>)?.to_be_bytes().to_vec()))
+        Ok(Value::Bytes(self.value("a number", c_unsigned::<u64>)?.to_be_bytes().to_vec()))
     }
 
     /// Reads `N` or `FROM-TO`.
     pub(super) fn range<T: TryFrom<u64> + Ord>(&mut self) -> Result<[T; 2]> {
         self.value("a range FROM-TO", |word| {
             let (from, to) = word.split_once('-').unwrap_or((word, word));
-            Some([number(from)?, number(to)?]).filter(|[from, to]| from <= to)
+            Some([c_unsigned(from)?, c_unsigned(to)?]).filter(|[from, to]| from <= to)
         })
     }
 
@@ -180,15 +181,6 @@ pub(super) fn octets(addr: IpAddr) -> Vec<u8> {
     }
 }
 
-/// Parses a decimal, hexadecimal (`0x10`) or octal (`010`) number.
-pub(crate) fn number<T: TryFrom<u64>>(word: &str) -> Option<T> {
-    let (digits, radix) = match word.strip_prefix("0x").or_else(|| word.strip_prefix("0X")) {
-        Some(digits) => (digits, 16),
-        None => (word, if word.starts_with('0') { 8 } else { 10 }),
-    };
-    u64::from_str_radix(digits, radix).ok()?.try_into().ok()
-}
-
 /// Parses the time of a TCP metric. Returns the kernel's units, and how many of them make a millisecond.
 pub(crate) fn time(metric: &str, word: &str) -> Option<(u32, u32)> {
     let (_, per_ms) =
@@ -211,9 +203,9 @@ pub(super) fn is_name(word: &str) -> bool {
 fn id(namespace: Namespace, word: &str) -> Option<Id> {
     let (number, max) = match namespace {
         Namespace::Tos => (u32::from_str_radix(word.trim_start_matches("0x"), 16).ok(), u8::MAX.into()),
-        Namespace::Table | Namespace::Group => (number(word), u32::MAX),
-        Namespace::Realm => (number(word), u16::MAX.into()),
-        _ => (number(word), u8::MAX.into()),
+        Namespace::Table | Namespace::Group => (c_unsigned(word), u32::MAX),
+        Namespace::Realm => (c_unsigned(word), u16::MAX.into()),
+        _ => (c_unsigned(word), u8::MAX.into()),
     };
     // Names such as AF11 and EF are also hexadecimal numbers.
     match number

@@ -6,6 +6,7 @@ use super::errors::ParseError;
 use super::name_resolver::Names;
 use crate::addr::Family;
 use crate::ipvs::table::Protocol;
+use crate::text::integer::c_unsigned;
 
 /// The maximum timeout in seconds: 31 days.
 pub const MAX_TIMEOUT_SECS: u32 = 31 * 86400;
@@ -49,7 +50,7 @@ pub(super) fn inet_aton(text: &str) -> Option<Ipv4Addr> {
     let mut parts = [0u32; 4];
     let mut count = 0;
     for part in text.split('.') {
-        *parts.get_mut(count)? = aton_part(part)?;
+        *parts.get_mut(count)? = c_unsigned(part).filter(|_| !part.contains('+'))?;
         count += 1;
     }
     let (last, leading) = parts[..count].split_last()?;
@@ -58,18 +59,6 @@ pub(super) fn inet_aton(text: &str) -> Option<Ipv4Addr> {
     }
     let high = leading.iter().enumerate().fold(0, |sum, (i, p)| sum | p << (24 - 8 * i));
     Some(Ipv4Addr::from(high | last))
-}
-
-fn aton_part(part: &str) -> Option<u32> {
-    let (digits, radix) = match part.strip_prefix("0x").or_else(|| part.strip_prefix("0X")) {
-        Some(hex) => (hex, 16),
-        None if part.len() > 1 && part.starts_with('0') => (&part[1..], 8),
-        None => (part, 10),
-    };
-    if digits.starts_with('+') {
-        return None;
-    }
-    u32::from_str_radix(digits, radix).ok()
 }
 
 /// The invalid part of a `HOST:PORT` value.

@@ -1,6 +1,7 @@
 //! Text helpers for messages.
 
 mod color;
+pub mod integer;
 pub(super) mod lookalike;
 pub(super) mod sanitize;
 pub(super) mod spelling;

@@ -10,7 +10,8 @@ use crate::conf::model::{Extra, Route, Rule};
 use crate::conf::syntax::Stmt;
 use crate::conf::{At, Place};
 use crate::routing::uapi::{PRIORITY, fra};
-use crate::routing::{Entry, Object, ParseError, number, time, without_names};
+use crate::routing::{Entry, Object, ParseError, time, without_names};
+use crate::text::integer::c_unsigned;
 
 /// The preference of the first rule that specifies none.
 pub(super) const FIRST_RULE_PREFERENCE: u32 = 16384;
@@ -201,7 +202,7 @@ impl Context<'_> {
 
     /// Returns a type of service in hexadecimal. keepalived reads a plain number as decimal, and `ip` as hexadecimal.
     fn tos(&mut self, word: &At<String>, is_selector: bool) -> String {
-        let Some(mut tos) = number::<u8>(word) else { return word.value.clone() };
+        let Some(mut tos) = c_unsigned::<u8>(word) else { return word.value.clone() };
         let is_usable = |tos: u8| !is_selector || tos & ECN_BITS == 0;
         match u8::from_str_radix(word, 16) {
             Ok(hex) if hex != tos && is_usable(hex) => {

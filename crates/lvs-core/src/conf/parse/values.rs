@@ -10,6 +10,7 @@ use super::fallback::Fallback;
 use crate::conf::findings::{Finding, Findings};
 use crate::conf::syntax::Stmt;
 use crate::conf::{At, Place};
+use crate::text::integer::decimal_or_hex;
 
 /// The largest weight that keepalived and the kernel accept.
 pub(super) const MAX_WEIGHT: u32 = i32::MAX as u32;
@@ -41,7 +42,7 @@ impl Context<'_> {
         let word = s.get(n)?;
         let suffix = word.trim_start_matches(['-', '+']).trim_start_matches(|c: char| c.is_ascii_digit());
         let number = word.strip_suffix(suffix)?;
-        let has_suffix = parse_integer(word).is_none() && parse_integer(number).is_some();
+        let has_suffix = decimal_or_hex::<i64>(word).is_none() && decimal_or_hex::<i64>(number).is_some();
         Some(if has_suffix && self.ignore_suffix(s, n, number) { number } else { word })
     }
 
@@ -65,7 +66,7 @@ impl Context<'_> {
         range: RangeInclusive<i64>,
         fallback: Fallback,
     ) -> Option<At<i64>> {
-        match parse_integer(text) {
+        match decimal_or_hex::<i64>(text) {
             Some(value) if range.contains(&value) => Some(At::new(value, s.place(n))),
             Some(_) => {
                 let message = format!("{} {text} is out of range; {fallback}", s.key());
@@ -228,7 +229,7 @@ impl Context<'_> {
         report: impl FnOnce(&mut Findings, Place, String) -> &mut Finding,
     ) -> Option<u16> {
         let Some(text) = s.get(n) else { return Some(0) };
-        if let Some(port) = parse_integer(text).and_then(|p| u16::try_from(p).ok()) {
+        if let Some(port) = decimal_or_hex::<u16>(text) {
             return Some(port);
         }
         let problem = format!("{} {text} is not a valid port", s.get(n - 1).unwrap_or_default());
@@ -269,7 +270,7 @@ impl Context<'_> {
         choices: &[(&str, T)],
         fallback: Fallback,
     ) -> Option<At<T>> {
-        let is_numeric = choices.iter().all(|(name, _)| parse_integer(name).is_some());
+        let is_numeric = choices.iter().all(|(name, _)| decimal_or_hex::<i64>(name).is_some());
         let text = if is_numeric { self.integer_word(s, n)? } else { s.get(n)? };
         if let Some((_, value)) = choices.iter().find(|(name, _)| *name == text) {
             return Some(At::new(*value, s.place(n)));
@@ -298,14 +299,6 @@ pub(super) fn off(s: Stmt<'_>) -> At<bool> {
 /// Returns all names in a list block, regardless of line breaks.
 pub(super) fn names(stmt: Stmt<'_>) -> Vec<At<String>> {
     stmt.children().flat_map(|s| (0..s.len()).filter_map(move |n| Context::text(s, n))).collect()
-}
-
-/// Parses a decimal integer with an optional sign, or a hexadecimal one after `0x`.
-fn parse_integer(text: &str) -> Option<i64> {
-    match text.strip_prefix("0x") {
-        Some(hex) => i64::from_str_radix(hex, 16).ok(),
-        None => text.parse().ok(),
-    }
 }
 
 /// Parses seconds with at most six decimal places.

@@ -1,5 +1,7 @@
 //! Parses the repetitions `~SEQ(var, [start,] [step,] end)`, `~LST(var, a, b)` and `~LST({v1,v2}, {a,b}, {c,d})`.
 
+use crate::text::integer::decimal_or_hex;
+
 /// The loop variables and values of a `~SEQ` or `~LST` repetition.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Repeat<'l> {
@@ -72,11 +74,7 @@ fn parse_sequence(values: &str, hex: bool) -> Result<Repeat<'_>, RepeatError> {
 }
 
 fn number(text: &str) -> Option<i64> {
-    let parsed = match text.strip_prefix("0x") {
-        Some(hex) => i64::from_str_radix(hex, 16).ok(),
-        None => text.parse().ok(),
-    };
-    parsed.filter(|n| n.unsigned_abs() <= u64::from(u32::MAX))
+    decimal_or_hex::<i64>(text).filter(|n| n.unsigned_abs() <= u64::from(u32::MAX))
 }
 
 fn parse_list(values: &str) -> Result<Repeat<'_>, RepeatError> {

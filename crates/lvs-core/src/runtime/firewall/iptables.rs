@@ -1,7 +1,8 @@
 //! Parses a rule in the syntax of `iptables-save` and `arptables-save`.
 
 use super::rule::{Action, Match, Rule};
-use super::values::{Field, first_port, number};
+use super::values::{Field, first_port};
+use crate::text::integer::decimal_or_hex;
 
 /// The extensions that match every packet unless they have options.
 const PLAIN_EXTENSIONS: [&str; 11] = [
@@ -95,5 +96,5 @@ pub(super) fn target(name: &str) -> Option<Action> {
 
 fn mark(text: &str) -> Option<Action> {
     let (value, mask) = text.split_once('/').unwrap_or((text, "0xffffffff"));
-    Some(Action::Mark { value: number(value)?, mask: number(mask)? })
+    Some(Action::Mark { value: decimal_or_hex(value)?, mask: decimal_or_hex(mask)? })
 }

@@ -2,7 +2,8 @@
 
 use super::iptables;
 use super::rule::{Action, Match, Rule};
-use super::values::{Field, first_port, is_protocol, number};
+use super::values::{Field, first_port, is_protocol};
+use crate::text::integer::decimal_or_hex;
 
 /// Returns one rule for each action in `text`.
 pub(super) fn parse(text: &str) -> Vec<Rule> {
@@ -77,9 +78,11 @@ fn selector(tokens: &[&str]) -> Option<(Field, usize)> {
 /// Parses the value after `meta mark set`.
 fn mark(tokens: &[&str]) -> Option<Action> {
     let (value, mask) = match tokens.strip_prefix(&["meta"]).unwrap_or(tokens) {
-        ["mark", "&" | "and", kept, "|" | "^" | "or" | "xor", bits, ..] => (number(bits)?, !number(kept)?),
-        ["mark", "|" | "^" | "or" | "xor", bits, ..] => (number(bits)?, 0),
-        other => (number(other.first()?)?, u32::MAX),
+        ["mark", "&" | "and", kept, "|" | "^" | "or" | "xor", bits, ..] => {
+            (decimal_or_hex(bits)?, !decimal_or_hex::<u32>(kept)?)
+        }
+        ["mark", "|" | "^" | "or" | "xor", bits, ..] => (decimal_or_hex(bits)?, 0),
+        other => (decimal_or_hex(other.first()?)?, u32::MAX),
     };
     Some(Action::Mark { value, mask: mask | value })
 }

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
 use crate::addr::Prefix;
+use crate::text::integer::decimal_or_hex;
 
 /// The names of a field's values, with their numbers.
 type Symbols = &'static [(&'static str, u16)];
@@ -160,7 +161,7 @@ impl Value {
             return Some(Self::Numbers(number..=number));
         }
         let (first, last) = text.split_once(['-', ':']).unwrap_or((text, text));
-        Some(Self::Numbers(number(first)?.try_into().ok()?..=number(last)?.try_into().ok()?))
+        Some(Self::Numbers(decimal_or_hex(first)?..=decimal_or_hex(last)?))
     }
 
     pub(super) fn includes_number(&self, number: u16) -> Option<bool> {
@@ -194,14 +195,6 @@ impl Value {
     pub(super) fn first_number(&self) -> Option<u16> {
         let Self::Numbers(range) = self else { return None };
         Some(*range.start())
-    }
-}
-
-/// Parses a decimal or hexadecimal number.
-pub(super) fn number(text: &str) -> Option<u32> {
-    match text.strip_prefix("0x") {
-        Some(digits) => u32::from_str_radix(digits, 16).ok(),
-        None => text.parse().ok(),
     }
 }
 

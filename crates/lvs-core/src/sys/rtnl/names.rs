@@ -6,8 +6,9 @@ use neli::consts::rtnl::{Ifla, IflaInfo, Rtm};
 
 use super::{Link, Rtnl};
 use crate::nlattr::{self, Attr};
-use crate::routing::{Entry, Namespace, Resolved, number};
+use crate::routing::{Entry, Namespace, Resolved};
 use crate::sys::file;
+use crate::text::integer::c_unsigned;
 
 const DIRECTORIES: [&str; 3] = ["/etc/iproute2", "/usr/share/iproute2", "/usr/lib/iproute2"];
 const IFLA_VRF_TABLE: u16 = 1;
@@ -74,16 +75,15 @@ fn iproute2_number(database: &str, name: &str) -> Option<u32> {
         [Path::new(directory).join(database)].into_iter().chain(parts)
     });
     files.into_iter().find_map(|path| {
-        search(
-            &path,
-            |words| if let [id, found, ..] = words { number(id).filter(|_| *found == name) } else { None },
-        )
+        search(&path, |words| {
+            if let [id, found, ..] = words { c_unsigned(id).filter(|_| *found == name) } else { None }
+        })
     })
 }
 
 /// Searches the lines of /etc/protocols, such as `tcp 6 TCP`.
 fn ip_protocol(name: &str) -> Option<u32> {
-    search(Path::new("/etc/protocols"), |words| number(words.get(1)?).filter(|_| words.contains(&name)))
+    search(Path::new("/etc/protocols"), |words| c_unsigned(words.get(1)?).filter(|_| words.contains(&name)))
 }
 
 fn search(path: &Path, find: impl Fn(&[&str]) -> Option<u32>) -> Option<u32> {
