@@ -223,6 +223,12 @@ impl Mac {
     /// ff:ff:ff:ff:ff:ff.
     pub const BROADCAST: Self = Self([0xff; 6]);
 
+    /// Parses six hexadecimal bytes that are separated by colons.
+    pub fn parse(text: &str) -> Option<Self> {
+        let bytes: Option<Vec<u8>> = text.split(':').map(|byte| u8::from_str_radix(byte, 16).ok()).collect();
+        bytes?.try_into().ok().map(Self)
+    }
+
     /// The MAC address of a virtual router (RFC 9568 7.3).
     pub fn virtual_router(family: Family, vrid: u8) -> Self {
         let kind = match family {

@@ -51,9 +51,7 @@ fn start(address: IpAddr, options: &[String]) -> Job<Probe> {
 
 /// Returns `Some` if another host answers for a VIP of this master, and rejects a VRRP packet.
 fn reject_vrrp(evidence: &Evidence, probes: &Probes, vip: IpAddr) -> Option<()> {
-    let bytes = probes.of(vip).next()?.answers.first()?.mac.split(':');
-    let bytes: Option<Vec<_>> = bytes.map(|byte| u8::from_str_radix(byte, 16).ok()).collect();
-    let other = Mac(bytes?.try_into().ok()?);
+    let other = Mac::parse(&probes.of(vip).next()?.answers.first()?.mac)?;
     let router = evidence.router_of(vip)?;
     // With AH, a router listens for another protocol.
     let has_ah = evidence.config.instance(&router.name)?.authentication.as_ref().is_some_and(|auth| auth.ah);

@@ -229,12 +229,8 @@ impl Context<'_> {
 
 /// Parses a MAC address of six bytes, or of five to which the VRID is appended.
 fn parse_mac(text: &str, vrid: u8) -> Option<Mac> {
-    let mut bytes: Vec<u8> =
-        text.split_terminator(':').map(|p| u8::from_str_radix(p, 16).ok()).collect::<Option<_>>()?;
-    if bytes.len() == 5 {
-        bytes.push(vrid);
-    }
-    bytes.try_into().ok().map(Mac)
+    let text = text.strip_suffix(':').unwrap_or(text);
+    Mac::parse(text).or_else(|| Mac::parse(&format!("{text}:{vrid:x}")))
 }
 
 fn select_version(cx: &mut Context<'_>, d: &mut Draft<'_>) {
