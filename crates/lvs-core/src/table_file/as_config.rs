@@ -97,7 +97,8 @@ fn add_checks(key: &ServiceKey, service: &mut VirtualServer) -> Option<Diag> {
         ServiceKey::Addr { vip, .. } => format!("{vip}=ping://"),
     };
     let help = format!("give 'tcpcheck watch' a check for it, such as --check {example}");
-    Some(Diag { help: Some(help), ..Diag::new(Severity::Warning, "no-checker", None, message) })
+    let warning = Diag::new(Severity::Warning, "no-checker", None, message);
+    Some(Diag { service: Some(*key), help: Some(help), ..warning })
 }
 
 fn tcp_check(server: Endpoint) -> Check {

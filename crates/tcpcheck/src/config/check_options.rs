@@ -173,8 +173,7 @@ impl CheckOptions {
             let target = self.target(text)?;
             for index in target.select(&keys) {
                 targets[index].push(with_statuses(target.clone(), statuses.get(&[keys[index]]))?);
-                let subject = format!("{} ", keys[index]);
-                findings.retain(|found| found.code != "no-checker" || !found.message.starts_with(&subject));
+                findings.retain(|found| found.code != "no-checker" || found.service != Some(keys[index]));
             }
         }
         for CheckWarning { code, message, .. } in self.warnings(config) {

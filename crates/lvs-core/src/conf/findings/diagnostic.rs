@@ -4,6 +4,7 @@ use std::fmt;
 
 use crate::conf::Place;
 use crate::conf::schema::{Status, TOP, Tool};
+use crate::ipvs::table::ServiceKey;
 use crate::text::sanitize::plain;
 
 /// The severity of a finding. Only errors can stop a tool; see [`Diag::stops`].
@@ -56,6 +57,8 @@ pub struct Diag {
     /// The tool whose `check` explains this finding in full, so that the tools do not repeat each other. `None` means
     /// every tool.
     pub teller: Option<Tool>,
+    /// The service that a `no-checker` finding of a rules file is about.
+    pub service: Option<ServiceKey>,
     /// The problem and its consequence, without a final period.
     pub message: String,
     /// A hint on how to fix the problem.
@@ -75,6 +78,7 @@ impl Diag {
             until,
             block: None,
             teller: None,
+            service: None,
             message,
             help: None,
             related: Vec::new(),
