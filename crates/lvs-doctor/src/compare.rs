@@ -1,5 +1,6 @@
 //! Compares the reports of several directors for differences that would break a failover. Pure.
 
+mod fixes;
 mod hash_order;
 mod own_problems;
 mod rules;
@@ -11,12 +12,11 @@ use lvs_core::shell::word;
 use lvs_protocol::tcpcheck::Drained;
 use lvs_protocol::vrrpd::State;
 
+use self::fixes::Editing;
 use crate::config_summary::{ConfigSummary, Instance, Keywords, Service};
 use crate::report::Severity::{Critical, Note, Warning};
 use crate::report::{Code, Director, Problem, Problems, Report, Subject};
 
-const ALIGN: &str = "vi /etc/keepalived/keepalived.conf && lvs-apply --strict  # make the directors agree";
-const USE_UNICAST: &str = "on each director: vi /etc/keepalived/keepalived.conf && lvs-apply --strict  # list the others in unicast_peer";
 const DIAGNOSE_EACH: &str = "on each director: lvs-doctor";
 
 /// One director's report.
@@ -26,6 +26,16 @@ struct Node<'a> {
     state: &'a Director,
     setup: &'a ConfigSummary,
     notes: &'a [Problem],
+    /// The same for all directors.
+    editing: Editing<'a>,
+}
+
+impl Node<'_> {
+    /// Reports a difference from another director, which an edit of the configuration ends.
+    fn report_difference(self, code: Code, subject: &str, cause: &str, found: &mut Problems) {
+        let fix = self.editing.align(&code);
+        found.add(Warning, code, subject, cause, &fix);
+    }
 }
 
 /// Compares the reports of several directors and returns the problems that would break a failover.
@@ -34,6 +44,7 @@ struct Node<'a> {
 /// A report is not a director's, lacks the configuration, or was given twice.
 pub(crate) fn compare(reports: &[Report]) -> Result<Report> {
     let mut found = Problems::default();
+    let editing = Editing::of(reports);
     let mut nodes = Vec::new();
     for report in reports {
         let host = report.host.as_str();
@@ -45,7 +56,7 @@ pub(crate) fn compare(reports: &[Report]) -> Result<Report> {
             nodes.iter().all(|node: &Node<'_>| node.state.addresses != state.addresses),
             "two of the reports are from {host}"
         );
-        nodes.push(Node { host, state, setup, notes: &report.notes });
+        nodes.push(Node { host, state, setup, notes: &report.notes, editing });
     }
     for (index, a) in nodes.iter().enumerate() {
         for b in &nodes[index + 1..] {
@@ -57,44 +68,17 @@ pub(crate) fn compare(reports: &[Report]) -> Result<Report> {
             rules::compare(*a, *b, &mut found);
         }
     }
+    let mut unexplained = BTreeSet::new();
     for (index, node) in nodes.iter().enumerate() {
         for instance in &node.setup.instances {
             if nodes[..index].iter().all(|earlier| counterpart(instance, *earlier).is_none()) {
-                election(instance, &nodes, &mut found);
+                unexplained.extend(election(instance, &nodes, editing, &mut found));
             }
         }
     }
     hash_order::compare(&nodes, &mut found);
-    if let Some(file) = nodes.iter().find_map(|node| node.state.rules_file.as_ref()) {
-        adapt_to_rules(file, nodes.iter().all(|node| node.state.edits_copies), &mut found);
-    }
-    own_problems::add(reports, &mut found);
+    own_problems::add(reports, unexplained, &mut found);
     Ok(found.into_report(nodes.iter().map(|node| node.host).collect::<Vec<_>>().join(", ")))
-}
-
-/// Replaces the fixes that edit keepalived.conf, for directors that have a rules file.
-fn adapt_to_rules(file: &str, edits_copies: bool, found: &mut Problems) {
-    for problem in &mut found.0 {
-        problem.fix = match (problem.fix.as_str(), &problem.code) {
-            (ALIGN, Code::ServiceDiffers) if !edits_copies => format!(
-                "on each director: vi {} && lvs-apply --strict  # make them agree; save any unsaved edits first",
-                word(file)
-            ),
-            (ALIGN, _) if !edits_copies => {
-                "give vrrpd the same settings on each director, then run lvs-apply --strict".to_owned()
-            }
-            (ALIGN, Code::ServiceDiffers) => {
-                "on each director: lvs-apply --edit both  # make them agree".to_owned()
-            }
-            (ALIGN, _) => {
-                "on each director: lvs-apply --edit options  # give vrrpd the same settings".to_owned()
-            }
-            (USE_UNICAST, _) => {
-                "let the network pass VRRP multicast; unicast needs a keepalived.conf".to_owned()
-            }
-            _ => continue,
-        };
-    }
 }
 
 /// Finds the same virtual router on another director. Instance names are local and may differ.
@@ -114,28 +98,33 @@ fn missing(one: Node<'_>, other: Node<'_>, nodes: &[Node<'_>], found: &mut Probl
             // Three directors may form a ring of pairs.
             if nodes.iter().filter_map(|node| counterpart(instance, *node)).count() == 1 {
                 let cause = format!("vrrp_instance {name} is {only}");
-                found.add(Warning, Code::InstanceMissing, name, &cause, ALIGN);
+                one.report_difference(Code::InstanceMissing, name, &cause, found);
             }
             continue;
         };
         for vip in instance.vips.difference(&theirs.vips) {
-            found.add(Warning, Code::InstanceDiffers, name, &format!("{name}: VIP {vip} is {only}"), ALIGN);
+            one.report_difference(
+                Code::InstanceDiffers,
+                name,
+                &format!("{name}: VIP {vip} is {only}"),
+                found,
+            );
         }
         if !instance.peers.is_empty() && instance.peers.is_disjoint(&other.state.addresses) {
             let cause = format!("{name}: unicast_peer on {a} has no address of {b}");
-            found.add(Warning, Code::PeerMissing, name, &cause, ALIGN);
+            one.report_difference(Code::PeerMissing, name, &cause, found);
         }
     }
 
     for (name, what) in missing_services(one, other) {
-        found.add(Warning, Code::ServiceDiffers, name, &format!("{what} is {only}"), ALIGN);
+        one.report_difference(Code::ServiceDiffers, name, &format!("{what} is {only}"), found);
     }
     if one.setup.sync.is_some() && other.setup.sync.is_none() {
         let cause = format!(
             "{} is {only}",
             if one.state.rules_file.is_some() { "connection sync" } else { "lvs_sync_daemon" }
         );
-        found.add(Warning, Code::SyncDiffers, "lvs_sync_daemon", &cause, ALIGN);
+        one.report_difference(Code::SyncDiffers, "lvs_sync_daemon", &cause, found);
     }
 
     let (Some(ours), Some(theirs)) = (&one.state.drained, &other.state.drained) else { return };
@@ -224,7 +213,7 @@ fn differences(a: Node<'_>, b: Node<'_>, found: &mut Problems) {
             if other != value {
                 let cause =
                     format!("{subject}: {keyword} is {value} on {} but {other} on {}", a.host, b.host);
-                found.add(Warning, code.clone(), subject, &cause, ALIGN);
+                a.report_difference(code.clone(), subject, &cause, found);
             }
         }
     };
@@ -260,7 +249,14 @@ fn service_keywords(service: &Service, all_weights: bool) -> Keywords {
 }
 
 /// Checks that a virtual router has exactly one master and a backup that can take over.
-fn election(instance: &Instance, nodes: &[Node<'_>], found: &mut Problems) {
+///
+/// Returns the subject of a split brain whose fix is only a guess, so that a director's own diagnosis should replace it.
+fn election(
+    instance: &Instance,
+    nodes: &[Node<'_>],
+    editing: Editing<'_>,
+    found: &mut Problems,
+) -> Option<Subject> {
     let (mut states, mut listed, mut has_replica) = (Vec::new(), Vec::new(), false);
     for node in nodes {
         let Some(Instance { name, .. }) = counterpart(instance, *node) else { continue };
@@ -270,24 +266,26 @@ fn election(instance: &Instance, nodes: &[Node<'_>], found: &mut Problems) {
         has_replica |= node.notes.iter().any(|n| n.code == Code::Replica && n.subject == Subject::of(name));
     }
     let (severity, code, what) = match states.iter().filter(|state| **state == State::Master).count() {
-        _ if states.len() < 2 || states.contains(&State::Leaving) => return,
+        _ if states.len() < 2 || states.contains(&State::Leaving) => return None,
         0 => (Critical, Code::NoHolder, "has no master"),
-        1 if states.contains(&State::Backup) => return,
+        1 if states.contains(&State::Backup) => return None,
         1 if states.contains(&State::Released) => (Note, Code::Released, "has no backup until it is resumed"),
         1 if has_replica => (Note, Code::Replica, "has no backup until a replica is promoted"),
         1 => (Warning, Code::NoStandby, "has no backup"),
         _ => (Critical, Code::SplitBrain, "has several masters"),
     };
     let mut cause = format!("{} {what}: {}", instance.name, listed.join(", "));
-    let mut fix = DIAGNOSE_EACH;
+    let (mut fix, mut is_guess) = (DIAGNOSE_EACH, code == Code::SplitBrain);
     if code == Code::SplitBrain
         && instance.peers.is_empty()
         && !found.has(&Code::InstanceDiffers, &instance.name)
     {
         cause += "; they use multicast, which clouds and some switches drop";
-        fix = USE_UNICAST;
+        fix = editing.avoid_multicast();
+        is_guess = editing == Editing::KeepalivedConf;
     }
     found.add(severity, code, &instance.name, &cause, fix);
+    is_guess.then(|| Subject::of(&instance.name))
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
 //! Passes on the problems that the directors have found by themselves, if they affect the clients or a failover.
 
+use std::collections::BTreeSet;
+
 use lvs_protocol::doctor::Verdict;
 
-use super::{DIAGNOSE_EACH, USE_UNICAST};
 use crate::report::Severity::{Critical, Hint, Warning};
 use crate::report::{Code, Problem, Problems, Report, Subject};
 
@@ -30,10 +31,11 @@ const FAILOVER_PROBLEMS: [Code; 9] = [
 /// The problems that describe one VIP on several hosts.
 const DUPLICATE_VIP: [Code; 2] = [Code::SplitBrain, Code::TwoHolders];
 
-pub(super) fn add(reports: &[Report], found: &mut Problems) {
+/// Adds the directors' problems. `unexplained` has the instances whose split brain a director's diagnosis may explain.
+pub(super) fn add(reports: &[Report], mut unexplained: BTreeSet<Subject>, found: &mut Problems) {
     let is_any_failing = reports.iter().any(has_failing_service);
     for report in reports {
-        add_report(report, is_any_failing, found);
+        add_report(report, is_any_failing, &mut unexplained, found);
     }
 }
 
@@ -41,7 +43,12 @@ fn has_failing_service(report: &Report) -> bool {
     report.services.iter().any(|service| service.held_here && service.verdict == Verdict::Failing)
 }
 
-fn add_report(report: &Report, is_any_failing: bool, found: &mut Problems) {
+fn add_report(
+    report: &Report,
+    is_any_failing: bool,
+    unexplained: &mut BTreeSet<Subject>,
+    found: &mut Problems,
+) {
     let host = report.host.as_str();
     for (position, problem) in report.problems.iter().enumerate() {
         let Problem { code, severity, subject, cause, fix, .. } = problem;
@@ -50,7 +57,7 @@ fn add_report(report: &Report, is_any_failing: bool, found: &mut Problems) {
             found.add(Warning, code.clone(), subject, &format!("{host}: {cause}"), fix);
         } else if position == 0 && (has_failing_service(report) || matters && !is_any_failing) {
             // The backups are left out if they would only repeat the problem of a master whose clients fail.
-            add_first_problem(report, problem, found);
+            add_first_problem(report, problem, unexplained, found);
         }
     }
     for Problem { subject, cause, .. } in &report.unknown {
@@ -61,7 +68,12 @@ fn add_report(report: &Report, is_any_failing: bool, found: &mut Problems) {
 }
 
 /// Adds the first problem of a director, or merges it with what the comparison has found.
-fn add_first_problem(report: &Report, problem: &Problem, found: &mut Problems) {
+fn add_first_problem(
+    report: &Report,
+    problem: &Problem,
+    unexplained: &mut BTreeSet<Subject>,
+    found: &mut Problems,
+) {
     let host = &report.host;
     let place = if problem.fix.starts_with("on ") { String::new() } else { format!("on {host}: ") };
     let (cause, fix) = (format!("{host}: {}", problem.cause), place + &problem.fix);
@@ -70,8 +82,8 @@ fn add_first_problem(report: &Report, problem: &Problem, found: &mut Problems) {
             || [&known.code, &problem.code].iter().all(|code| DUPLICATE_VIP.contains(code))
     };
     if let Some(known) = found.0.iter_mut().find(is_same) {
-        let is_generic = [DIAGNOSE_EACH, USE_UNICAST].contains(&known.fix.as_str());
-        if is_generic && problem.code == Code::SplitBrain && known.subject == problem.subject {
+        let is_same_split = problem.code == Code::SplitBrain && known.subject == problem.subject;
+        if is_same_split && unexplained.remove(&known.subject) {
             (known.cause, known.fix) = (format!("{}; {cause}", known.cause), fix);
         }
         return;

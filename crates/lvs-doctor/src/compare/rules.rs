@@ -3,7 +3,7 @@
 use lvs_core::shell::word;
 use lvs_protocol::checksums::{ComparedState, Part};
 
-use super::{ALIGN, Node};
+use super::Node;
 use crate::report::Severity::{Note, Warning};
 use crate::report::{Code, Problems};
 
@@ -19,7 +19,7 @@ pub(super) fn compare(a: Node<'_>, b: Node<'_>, found: &mut Problems) {
     }
     let edits_copies = a.state.edits_copies && b.state.edits_copies;
     if let (Some(ours), Some(theirs)) = (&a.state.compared, &b.state.compared) {
-        running_state([a.host, b.host], ours, theirs, edits_copies, found);
+        running_state([a, b], ours, theirs, edits_copies, found);
     }
     saved_tables(a, b, edits_copies, found);
     for node in [a, b] {
@@ -39,18 +39,19 @@ fn has_code(found: &Problems, code: &Code) -> bool {
 }
 
 fn running_state(
-    [a, b]: [&str; 2],
+    nodes: [Node<'_>; 2],
     ours: &ComparedState,
     theirs: &ComparedState,
     edits_copies: bool,
     found: &mut Problems,
 ) {
+    let [a, b] = nodes.map(|node| node.host);
     for part in ours.checksums.differences(&theirs.checksums) {
         match part {
             // The summary of a configuration omits some settings, such as connection thresholds.
             Part::Table if !has_code(found, &Code::ServiceDiffers) => {
                 let cause = format!("'ipvsctl -Sn' prints different rules on {a} and {b}");
-                found.add(Warning, Code::ServiceDiffers, "table", &cause, ALIGN);
+                nodes[0].report_difference(Code::ServiceDiffers, "table", &cause, found);
             }
             Part::Drains if !has_code(found, &Code::DrainDiffers) => {
                 let cause = contrast("the drains", [(a, &ours.drains), (b, &theirs.drains)]);
