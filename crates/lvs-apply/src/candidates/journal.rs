@@ -63,14 +63,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn journal_of_the_first_release_is_read() {
-        let text = r#"{"installed":["/etc/lvs/rules","ba7816bf8f01cfea"],
-            "missing":["/etc/default/lvs-tools","e3b0c44298fc1c14"],"command":"lvs-apply --options /var/tmp/x"}"#;
+    fn journal_of_0_9_0_matches_its_files() {
+        let text = include_str!("../../../lvs-protocol/tests/released/v0_9_0/lvs-apply-journal.json");
+        let rules = include_bytes!("../../../lvs-protocol/tests/released/v0_9_0/lvs-apply-new-rules");
+        let options = include_bytes!("../../../lvs-protocol/tests/released/v0_9_0/lvs-apply-old-options");
 
         let Journal { installed, missing, command } = serde_json::from_str(text).unwrap();
 
-        assert_eq!(installed, ("/etc/lvs/rules".into(), checksum(Some(b"abc"))));
-        assert_eq!(missing, ("/etc/default/lvs-tools".into(), checksum(None)));
-        assert_eq!(command, "lvs-apply --options /var/tmp/x");
+        assert_eq!(installed, ("/etc/lvs/rules".into(), checksum(Some(rules))));
+        assert_eq!(missing, ("/etc/default/lvs-tools".into(), checksum(Some(options))));
+        assert!(command.starts_with("lvs-apply --options /var/tmp/"), "{command}");
+    }
+
+    #[test]
+    fn missing_file_has_a_fixed_checksum() {
+        assert_eq!(String::from(checksum(None)), "e3b0c44298fc1c14");
     }
 }

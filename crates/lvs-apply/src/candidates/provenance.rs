@@ -42,3 +42,18 @@ impl Provenance {
 fn path_for(copy: &Path) -> Option<PathBuf> {
     Some(copy.with_file_name(format!(".{}.provenance", copy.file_name()?.to_str()?)))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn provenance_of_0_9_0_matches_its_file() {
+        let text = include_str!("../../../lvs-protocol/tests/released/v0_9_0/lvs-apply-provenance.json");
+        let options = include_bytes!("../../../lvs-protocol/tests/released/v0_9_0/lvs-apply-old-options");
+
+        let provenance: Provenance = serde_json::from_str(text).unwrap();
+
+        assert!(provenance.replaces(Some(options)) && !provenance.is_edit);
+    }
+}

@@ -299,6 +299,13 @@ mod tests {
     use super::*;
 
     #[test]
+    fn checksums_of_0_9_0_are_read_and_written_unchanged() {
+        let text = include_str!("../../tests/released/v0_9_0/checksums.json");
+        let published: PublishedChecksums = serde_json::from_str(text).unwrap();
+        assert_eq!(serde_json::to_string(&published).unwrap(), text);
+    }
+
+    #[test]
     fn holder_of_the_lock_cannot_overwrite_a_process_that_proceeded_without_it() {
         let directory = tempfile::tempdir().unwrap();
         let [mut hung, mut other] = [(); 2].map(|()| Store::in_directory(directory.path()));

@@ -67,6 +67,5 @@ pub struct Confirmation {
     /// The servers for which it lacks this director's entry, or `None` if it shares no drains.
     pub missing: Option<Vec<Drained>>,
     /// True if its latest repetition has not arrived, so that it may have stopped.
-    #[serde(default)]
     pub is_overdue: bool,
 }

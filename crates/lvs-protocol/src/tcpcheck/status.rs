@@ -142,10 +142,8 @@ pub struct Server {
     /// True if the server is drained.
     pub drained: bool,
     /// True if `tcpcheck drain --now` or `--evacuate` removed the server from the table.
-    #[serde(default)]
     pub removed: bool,
     /// Why passive failure detection diverts new clients from the server, if it does.
-    #[serde(default)]
     pub suspected: Option<String>,
     /// True if it is suspected only because of `--suspect-after`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -155,7 +153,6 @@ pub struct Server {
     /// Seconds since the server last went up or down, or since the daemon started.
     pub since: f64,
     /// Seconds since the server was drained, if it is drained.
-    #[serde(default)]
     pub drained_for: Option<f64>,
     /// When and why the server last went down.
     pub died: Option<Outage>,

@@ -42,7 +42,6 @@ pub struct Report {
     /// The time of the report, in Unix seconds.
     pub at: f64,
     /// True if the whole host is in maintenance, so that instances added later start released.
-    #[serde(default)]
     pub host_released: bool,
     /// The configuration file, if the daemon has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -117,7 +116,6 @@ pub struct Router {
     /// Seconds between advertisements.
     pub interval: f64,
     /// Seconds from becoming master to the second burst of gratuitous ARP.
-    #[serde(default)]
     pub garp_delay: f64,
     /// The source address of the instance's advertisements.
     pub source: Option<IpAddr>,
@@ -131,16 +129,12 @@ pub struct Router {
     /// The VIPs, such as `192.168.15.111/32`.
     pub vips: Vec<String>,
     /// The VIPs with their interfaces and state.
-    #[serde(default)]
     pub addresses: Vec<Address>,
     /// The VIPs that could not be set, with the reasons. They are retried every second.
-    #[serde(default)]
     pub unset: Vec<String>,
     /// Routes and rules that could not be set, and why.
-    #[serde(default)]
     pub unset_routes: Vec<String>,
     /// Address conflicts: other hosts that answer for the VIPs while this instance is master.
-    #[serde(default)]
     pub rivals: Vec<AddressConflict>,
     /// A network problem other than an address conflict, such as a firewall that drops advertisements.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -216,7 +210,6 @@ pub struct AddressConflict {
     /// The likely cause of the conflict and how to fix it.
     pub advice: String,
     /// The code of that cause: `silent`, `firewall`, `rejected`, `other_vrid`, `other_group` or `one_way`.
-    #[serde(default)]
     pub cause: String,
 }
 
@@ -282,9 +275,7 @@ pub struct Counters {
     /// Addresses, routes and rules restored after someone else removed them.
     pub restored: u64,
     /// Transitions out of the master state.
-    #[serde(default)]
     pub released_master: u64,
     /// Advertisements sent with priority 0.
-    #[serde(default)]
     pub sent_zero: u64,
 }
