@@ -55,7 +55,10 @@ fn check_invariants(text: &[u8]) {
     }
     // After an error, a block that others refer to may be missing.
     if findings.iter().all(|d| d.severity != Severity::Error) {
-        assert_round_trip(config);
+        // The printer replaces the keys of `auth_hmac` by an invalid placeholder.
+        let mut without_keys = config.clone();
+        without_keys.instances.iter_mut().for_each(|instance| instance.auth_hmac = None);
+        assert_round_trip(&without_keys);
     }
     // Building vrrpd's setup must not panic either.
     let _ = vrrpd::config::from_keepalived_conf(&parsed);

@@ -21,8 +21,8 @@ const UNREAD: [(&str, &[&str]); 4] = [
 
 /// Fields that the tools use indirectly: those that the parser converts into others, parts of the `UNREAD` fields, the
 /// FIFO that tcpcheck opens together with `notify_fifo`, the error count of an invalid block, and the settings for this
-/// crate's email alerts. `vrf` in `vrrp_instances` is only printed.
-const USED_INDIRECTLY: [&str; 22] = [
+/// crate's email alerts. `vrf` is only printed.
+const USED_INDIRECTLY: [&str; 21] = [
     "checker",
     "check_unicast_src",
     "default_interface",
@@ -43,7 +43,6 @@ const USED_INDIRECTLY: [&str; 22] = [
     "vmac_prefix",
     "vrf",
     "vrrp",
-    "vrrp_instances",
     "written_port",
 ];
 

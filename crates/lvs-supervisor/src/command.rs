@@ -8,7 +8,7 @@ use std::process::{Command, ExitCode};
 
 use log::LevelFilter;
 use lvs_core::compatibility::Compatibility;
-use lvs_core::conf::model::Settings;
+use lvs_core::conf::model::Global;
 use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::config;
 use lvs_core::runtime::daemon::{log as logger, start_failure};
@@ -96,8 +96,8 @@ fn execute(mut options: Options) -> io::Result<u8> {
         return Ok(EXIT_MISSING_CONFIG);
     }
 
-    let (namespace, settings) = namespace_and_settings(&options);
-    let pid_directory = options.place_pid_files(namespace.as_deref(), &settings);
+    let (namespace, global) = namespace_and_global(&options);
+    let pid_directory = options.place_pid_files(namespace.as_deref(), &global);
     let _run_dir = Fallback::if_needed(options.fallback_run_dir()?);
     // This query makes the running parents restore their pid files, in case those were just deleted.
     let _ = parent_socket::running(None);
@@ -128,7 +128,7 @@ fn execute(mut options: Options) -> io::Result<u8> {
         created.map_err(|e| io::Error::new(e.kind(), format!("{}: {e}", directory.display())))?;
     }
     umask(Mode::from_bits_truncate(
-        options.umask.or(settings.umask.map(|mask| *mask)).unwrap_or(DEFAULT_UMASK),
+        options.umask.or(global.umask.map(|mask| *mask)).unwrap_or(DEFAULT_UMASK),
     ));
 
     let status = serve(&options, starter);
@@ -145,7 +145,7 @@ fn already_running(pid_file: &Path) -> u8 {
 
 /// Replaces this process with `vrrpd flush` for the vrrpd that these options start.
 fn flush(options: &Options) -> io::Result<u8> {
-    namespace_and_settings(options).0.map_or(Ok(()), |name| netns::enter(&name))?;
+    namespace_and_global(options).0.map_or(Ok(()), |name| netns::enter(&name))?;
     let _run_dir = Fallback::if_needed(options.fallback_run_dir()?);
     let mut command = Command::new(sibling::program("vrrpd"));
     command.args(["flush", "--as-keepalived", "--socket", &options.socket]);
@@ -158,14 +158,14 @@ fn flush(options: &Options) -> io::Result<u8> {
     Err(command.exec())
 }
 
-/// Returns the network namespace that the command line or the configuration names, and the configuration's settings.
-fn namespace_and_settings(options: &Options) -> (Option<String>, Settings) {
+/// Returns the network namespace that the command line or the configuration names, and the configuration's global settings.
+fn namespace_and_global(options: &Options) -> (Option<String>, Global) {
     let path = options.file.to_str().filter(|_| options.file.is_file());
     let parsed =
         path.and_then(|path| config::load_as(Compatibility::Keepalived, path, Tool::Tcpcheck, None).ok());
-    let (configured, settings) =
-        parsed.map(|p| (p.config.global.net_namespace, p.settings)).unwrap_or_default();
-    (options.namespace.clone().or(configured.map(|name| name.value)), settings)
+    let global = parsed.map(|parsed| parsed.config.global).unwrap_or_default();
+    let configured = global.net_namespace.as_deref().cloned();
+    (options.namespace.clone().or(configured), global)
 }
 
 /// Writes the pid file, sets up logging, and supervises vrrpd and tcpcheck until shutdown. Returns the exit status.

@@ -7,7 +7,7 @@ use std::path::{self, Path, PathBuf};
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, Command, CommandFactory, FromArgMatches, Parser};
-use lvs_core::conf::model::Settings;
+use lvs_core::conf::model::Global;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_protocol::vrrpd::control_protocol;
 use nix::unistd::geteuid;
@@ -222,18 +222,14 @@ impl Options {
 
     /// Moves and renames the default pid files for a network namespace, `instance` and `use_pid_dir`. Returns their directory
     /// if any file has moved.
-    pub(super) fn place_pid_files(
-        &mut self,
-        namespace: Option<&str>,
-        settings: &Settings,
-    ) -> Option<PathBuf> {
+    pub(super) fn place_pid_files(&mut self, namespace: Option<&str>, global: &Global) -> Option<PathBuf> {
         let directory = match namespace {
             Some(name) => Path::new(PID_DIRECTORY).join(Path::new(name).file_name()?),
-            None if settings.instance.is_some() || *settings.use_pid_dir => PID_DIRECTORY.into(),
+            None if global.instance.is_some() || *global.use_pid_dir => PID_DIRECTORY.into(),
             None => return None,
         };
         let suffix =
-            settings.instance.as_ref().map(|name| format!("_{}", name.replace('/', "_"))).unwrap_or_default();
+            global.instance.as_ref().map(|name| format!("_{}", name.replace('/', "_"))).unwrap_or_default();
         let files = [&mut self.pid_file, &mut self.vrrp_pid_file, &mut self.checkers_pid_file];
         for (file, _) in files.into_iter().zip(self.default_pid_files).filter(|(_, is_default)| *is_default) {
             *file = directory.join(format!("{}{suffix}.pid", file.file_stem()?.to_string_lossy()));

@@ -53,7 +53,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         Some(file) if args.format == Format::Keepalived => match formats::read(file)? {
             // Keep the parts that are not in the table, such as VRRP instances, health checks and scripts.
             Content::Config(parsed) => {
-                Results::print(&print::print_parsed(&parsed));
+                Results::print(&print::print(&parsed.config));
                 return Ok(0);
             }
             Content::Table(file, _) => file.table,

@@ -51,6 +51,7 @@ fn global(config: &mut Config, notes: &mut Notes) {
     }
     (global.notify_fifo, global.vrrp_fifo, global.lvs_fifo) = (None, None, None);
     (global.net_namespace, global.mail) = (None, Mail::default());
+    (global.instance, global.use_pid_dir, global.umask) = Default::default();
     (global.script_user, global.script_group) = (Some(At::assumed("root".to_owned())), None);
     (global.script_security, global.delay_after_boot) = (At::default(), At::default());
     let routes = config.static_routes.len() + config.static_rules.len();
@@ -61,6 +62,10 @@ fn global(config: &mut Config, notes: &mut Notes) {
     (config.static_routes, config.static_rules, config.track_groups) = Default::default();
     for instance in &mut config.instances {
         (instance.routes, instance.rules) = Default::default();
+        // The lab has no key files, and a printed configuration has no keys.
+        if instance.auth_hmac.take().is_some() {
+            notes.insert("auth_hmac is omitted".to_owned());
+        }
     }
 }
 

@@ -1,10 +1,7 @@
 //! The entry points that run all parsing stages.
 
-use std::collections::BTreeSet;
-
 use super::{Config, Diag, Env, Loader, findings, syntax};
 use crate::compatibility::Compatibility;
-use crate::conf::model::{AuthHmacBlocks, Settings};
 use crate::conf::parse::top_level;
 use crate::conf::parse::vrrp_instance::auth_hmac;
 use crate::conf::schema::{Block, TOP, Tool};
@@ -25,10 +22,6 @@ pub fn parse(name: &str, text: &[u8], loader: &mut dyn Loader, env: &Env) -> (Co
 pub struct Parsed {
     /// The configuration.
     pub config: Config,
-    /// The settings that [`Config`] has no field for.
-    pub settings: Settings,
-    /// The `auth_hmac` blocks, by instance name.
-    pub auth_hmac: AuthHmacBlocks,
     /// The errors, warnings and notes.
     pub findings: Vec<Diag>,
     /// The name for which the configuration was parsed.
@@ -71,22 +64,13 @@ pub(crate) fn parse_with(
     let mut findings = findings::Findings::default();
     let (sources, mut tree) = syntax::read(name, text, loader, env, &mut findings);
     tree.recover_from_missing_braces(&sources, &TOP, inner_block);
-    let (mut config, mut settings, auth_hmac) =
+    let (mut config, auth_hmac) =
         top_level::config(&sources, &tree, read_key_file, compatibility, &mut findings);
     env.host.iter().for_each(|host| auth_hmac.warn_exposed(&config.files, host, &mut findings));
     pass_order::advise(&config, env, &mut findings);
     let fallback_tool = if config.instances.is_empty() { Tool::Tcpcheck } else { Tool::Vrrpd };
     drop_invalid_blocks::leave_out(&mut config, &mut findings);
-    let valid: BTreeSet<&String> = config.instances.iter().map(|instance| &instance.name.value).collect();
-    settings.vrrp_instances.retain(|name, _| valid.contains(name));
-    Parsed {
-        config,
-        settings,
-        auth_hmac: auth_hmac.blocks,
-        findings: findings.finish(&sources, fallback_tool),
-        compatibility,
-        is_table: false,
-    }
+    Parsed { config, findings: findings.finish(&sources, fallback_tool), compatibility, is_table: false }
 }
 
 /// Returns the block that `key` opens within `outer`, or `None` if the keyword does not belong there.

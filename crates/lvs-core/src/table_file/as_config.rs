@@ -7,7 +7,7 @@ use super::virtual_servers::{with_any_ports, without_settings};
 use super::{InputFormat, TableFile, detect_format};
 use crate::addr::Endpoint;
 use crate::compatibility::Compatibility;
-use crate::conf::model::{AuthHmacBlocks, Check, LeftOut, Settings, VirtualServer};
+use crate::conf::model::{Check, LeftOut, VirtualServer};
 use crate::conf::schema::TOP;
 use crate::conf::{At, Config, Diag, Parsed, Severity};
 use crate::ipvs::table::{Protocol, ServiceKey};
@@ -52,8 +52,7 @@ impl TableFile {
         for key in in_conflict.iter().filter(|key| !table.services.contains_key(key)) {
             config.left_out.push(LeftOut::of_service(&without_settings(key)));
         }
-        let (settings, auth_hmac) = (Settings::default(), AuthHmacBlocks::default());
-        Parsed { config, settings, auth_hmac, findings, compatibility: Compatibility::Native, is_table: true }
+        Parsed { config, findings, compatibility: Compatibility::Native, is_table: true }
     }
 }
 

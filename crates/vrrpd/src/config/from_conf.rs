@@ -41,7 +41,7 @@ pub fn from_keepalived_conf(parsed: &Parsed) -> DaemonConfig {
             .iter()
             .map(|i| (i.name.as_str(), dumped_settings::of(config, i)))
             .collect(),
-        instances: config.instances.iter().map(|i| spec(parsed, i, &gateways)).collect(),
+        instances: config.instances.iter().map(|i| spec(config, i, &gateways)).collect(),
         static_config: StaticConfig {
             addresses: config.static_addresses.iter().map(|s| vip_on(&s.address, &s.address.dev)).collect(),
             ip_lines: IpLine::all(&config.static_routes, &config.static_rules, &gateways),
@@ -126,14 +126,13 @@ fn owner_election(instance: &model::Instance) -> OwnerElection {
     }
 }
 
-fn provisional_trackers(parsed: &Parsed, own: &Tracking, group: &Tracking) -> Vec<(Kind, String)> {
+fn provisional_trackers(own: &Tracking, group: &Tracking) -> Vec<(Kind, String)> {
     let all = priority::references(own).chain(priority::references(group));
-    let provisional = all.filter(|(_, tracker)| parsed.settings.is_provisional(tracker));
+    let provisional = all.filter(|(_, tracker)| tracker.is_provisional);
     provisional.map(|(kind, tracker)| (kind, tracker.name.value.clone())).collect()
 }
 
-fn spec(parsed: &Parsed, instance: &model::Instance, gateways: &Gateways) -> Spec {
-    let config = &parsed.config;
+fn spec(config: &Config, instance: &model::Instance, gateways: &Gateways) -> Spec {
     let interface = instance.interface.as_ref().map(|i| i.value.clone()).unwrap_or_default();
     let group = config.sync_groups.iter().find(|g| g.members.iter().any(|m| m.value == instance.name.value));
     let version = version(*instance.version);
@@ -164,7 +163,7 @@ fn spec(parsed: &Parsed, instance: &model::Instance, gateways: &Gateways) -> Spe
         old_checksum: instance.unicast.as_ref().and_then(|u| u.old_checksum).is_some_and(|old| *old),
         pseudo_header: !*instance.v3_checksum_as_v2,
         ah_key: ah(instance).map(|a| a.password.value.clone()),
-        auth_hmac: parsed.auth_hmac.get(&*instance.name).cloned(),
+        auth_hmac: instance.auth_hmac.clone(),
         mcast_group: *instance.mcast_group,
         unicast_ttl: instance.unicast.as_ref().map_or(255, |u| *u.ttl),
         source: instance.source.as_ref().map(|s| s.value),
@@ -174,7 +173,7 @@ fn spec(parsed: &Parsed, instance: &model::Instance, gateways: &Gateways) -> Spe
         follows_checks: false,
         other_links: other_links(config, instance, &interface),
         sync_group: group.map(|g| g.name.value.clone()),
-        provisional_trackers: provisional_trackers(parsed, &instance.track, &sync_group_track),
+        provisional_trackers: provisional_trackers(&instance.track, &sync_group_track),
         sync_group_track,
         vips: vips(instance, &interface),
         xmit_base: instance.vmac.as_ref().is_some_and(|v| *v.xmit_base),

@@ -5,9 +5,6 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// The `auth_hmac` blocks of a configuration, by instance name.
-pub type AuthHmacBlocks = BTreeMap<String, AuthHmac>;
-
 /// The `auth_hmac` block of one instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]

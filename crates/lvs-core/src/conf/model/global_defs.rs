@@ -204,6 +204,20 @@ pub struct Global {
     pub shutdown_timeout: At<Duration>,
     /// `net_namespace`: the network namespace that the daemons run in.
     pub net_namespace: Option<At<String>>,
+    /// The top-level `instance`: the name that distinguishes several keepalived processes on one host.
+    pub instance: Option<At<String>>,
+    /// `use_pid_dir`: the default PID files are in /run/keepalived.
+    pub use_pid_dir: At<bool>,
+    /// `data_use_instance`: the names of the dump files contain `net_namespace` and `instance`.
+    pub data_use_instance: At<bool>,
+    /// `state_file_location`: the file or directory of the dump that SIGUSR1 requests.
+    pub state_file_location: Option<At<String>>,
+    /// `stats_file_location`: the file or directory of keepalived.stats.
+    pub stats_file_location: Option<At<String>>,
+    /// `json_file_location`: the file or directory of keepalived.json.
+    pub json_file_location: Option<At<String>>,
+    /// `umask`: the file creation mask under the `keepalived` command.
+    pub umask: Option<At<u32>>,
     /// `lvs_sync_daemon`: IPVS connection synchronization, if configured.
     pub sync_daemon: Option<SyncDaemon>,
     /// `lvs_timeouts`: IPVS connection timeouts in seconds. A value of 0 leaves that timeout unchanged.

@@ -13,12 +13,11 @@ mod health_check;
 mod invalid_blocks;
 mod routes_and_rules;
 mod script_command;
-mod settings;
 mod tracking;
 mod virtual_server;
 mod vrrp_instance;
 
-pub use auth_hmac::{AuthHmac, AuthHmacBlocks, HmacKey, HmacKeyError, HmacMode};
+pub use auth_hmac::{AuthHmac, HmacKey, HmacKeyError, HmacMode};
 pub use config::Config;
 pub(crate) use defaults::{
     DEFAULT_PERSISTENCE_SECS, DEFAULT_PRIORITY, DEFAULT_STATIC_INTERFACE, DEFAULT_UNICAST_TTL, DEFAULT_WEIGHT,
@@ -32,7 +31,6 @@ pub use health_check::{
 pub use invalid_blocks::{LeftOut, Outline};
 pub use routes_and_rules::{Extra, Route, Rule, StaticAddress, TrackGroup};
 pub use script_command::Command;
-pub use settings::{InstanceSettings, Settings};
 pub use tracking::{BfdSession, LinkDelay, Reference, Script, TrackFile, TrackProcess, Weight};
 pub use virtual_server::{GroupEntry, RealServer, ServerGroup, ServiceId, Sorry, Target, VirtualServer};
 pub use vrrp_instance::{

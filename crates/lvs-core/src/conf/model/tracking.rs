@@ -23,6 +23,9 @@ pub struct Reference {
     pub name: At<String>,
     /// The effective weight: the one on this line, or else the one in the item's own block.
     pub weight: At<Weight>,
+    /// True if the `keepalived` command must not let this line cause a fault before it has passed once, because the original
+    /// ignores it.
+    pub is_provisional: bool,
 }
 
 /// A `vrrp_script` block: a periodic command whose result instances can track.

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::{Command, Garp, Reference, Route, Rule, VrrpVersion};
+use super::{AuthHmac, Command, Garp, Reference, Route, Rule, VrrpVersion};
 use crate::addr::{Family, Mac, Prefix};
 use crate::conf::At;
 
@@ -177,6 +177,8 @@ pub struct Instance {
     pub state: At<InitialState>,
     /// `interface`: the interface for advertisements.
     pub interface: Option<At<String>>,
+    /// `vrf`. It is only printed, because vrrpd uses the VRF of the interface.
+    pub vrf: Option<At<String>>,
     /// `virtual_router_id`, 1 to 255.
     pub vrid: At<u8>,
     /// `version` (default: the global one; IPv6: 3).
@@ -191,6 +193,8 @@ pub struct Instance {
     pub advert_interval: At<Duration>,
     /// `authentication` (version 2).
     pub authentication: Option<Authentication>,
+    /// `auth_hmac`, which replaces `authentication`.
+    pub auth_hmac: Option<AuthHmac>,
     /// `virtual_ipaddress`, advertised in this order.
     pub addresses: Vec<Address>,
     /// `virtual_ipaddress_excluded`: VIPs that the master holds but does not advertise.

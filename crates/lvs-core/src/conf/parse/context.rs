@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use super::vrrp_instance::auth_hmac::AuthHmacReader;
 use crate::compatibility::Compatibility;
 use crate::conf::findings::Findings;
-use crate::conf::model::{Global, Settings};
+use crate::conf::model::Global;
 
 /// The state that all block readers share.
 pub(super) struct Context<'a> {
@@ -13,7 +13,6 @@ pub(super) struct Context<'a> {
     pub(super) compatibility: Compatibility,
     /// `global_defs`, complete before any other block is read.
     pub(in crate::conf) global: Global,
-    pub(super) settings: Settings,
     /// The preference for the next IPv4 and IPv6 rule that specifies none.
     pub(in crate::conf) preferences: [u32; 2],
     /// The names that sync groups list as their members.

@@ -9,17 +9,16 @@ use super::fallback::Fallback;
 use crate::conf::At;
 use crate::conf::model::{FlushOnStop, Global, SyncDaemon, VrrpVersion};
 use crate::conf::schema::global_defs::ROWS;
-use crate::conf::schema::{Status, TOP, settings_keywords};
+use crate::conf::schema::{Status, TOP};
 use crate::conf::syntax::Stmt;
 use crate::ipvs::plan::Timeouts;
 
 /// Reads a `global_defs` block into `cx.global`.
 pub(super) fn read(cx: &mut Context<'_>, stmt: Stmt<'_>) {
     let Some(block) = TOP.find("global_defs").and_then(|k| k.block) else { return };
-    let (mut global, mut settings) = (take(&mut cx.global), take(&mut cx.settings));
+    let mut global = take(&mut cx.global);
     for s in cx.statements(stmt, block) {
         let read = cx.row(ROWS, s.key, s.stmt, &mut global)
-            || cx.row(settings_keywords::GLOBAL_DEFS, s.key, s.stmt, &mut settings)
             || vrrp_or_lvs_keyword(cx, s.key, s.stmt, &mut global)
             || process_keyword(cx, s.key, s.stmt, &mut global)
             || cx.mail(s.key, s.stmt, &mut global.mail);
@@ -27,7 +26,7 @@ pub(super) fn read(cx: &mut Context<'_>, stmt: Stmt<'_>) {
             cx.assert_unused(s.key, block);
         }
     }
-    (cx.global, cx.settings) = (global, settings);
+    cx.global = global;
 }
 
 fn vrrp_or_lvs_keyword(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Global) -> bool {

@@ -15,13 +15,14 @@ use super::{global_defs, routes_and_rules, tracked_items};
 use crate::compatibility::Compatibility;
 use crate::conf::findings::Findings;
 use crate::conf::model::{
-    Config, DEFAULT_STATIC_INTERFACE, Garp, GarpGroup, Global, LeftOut, Notify, Outline, Route, Rule,
-    Settings, Ssl, StaticAddress, SyncGroup, TrackGroup, Tracking,
+    Config, DEFAULT_STATIC_INTERFACE, Garp, GarpGroup, Global, LeftOut, Notify, Outline, Route, Rule, Ssl,
+    StaticAddress, SyncGroup, TrackGroup, Tracking,
 };
+use crate::conf::schema::global_defs::TOP_LEVEL_ROWS;
 use crate::conf::schema::health_check_keywords::SSL_ROWS;
 use crate::conf::schema::top_level_keywords::GARP_GROUP_ROWS;
 use crate::conf::schema::vrrp_instance_keywords::GROUP_ROWS;
-use crate::conf::schema::{TOP, block_names, settings_keywords};
+use crate::conf::schema::{TOP, block_names};
 use crate::conf::syntax::{Sources, Stmt, Tree};
 use crate::conf::validate::drop_invalid_blocks::{self, service_of};
 use crate::conf::validate::pass_order;
@@ -34,12 +35,11 @@ pub(in crate::conf) fn config(
     read_key_file: Option<ReadKeyFile>,
     compatibility: Compatibility,
     findings: &mut Findings,
-) -> (Config, Settings, AuthHmacReader) {
+) -> (Config, AuthHmacReader) {
     let mut cx = Context {
         findings,
         compatibility,
         global: Global::default(),
-        settings: Settings::default(),
         preferences: [routes_and_rules::FIRST_RULE_PREFERENCE; 2],
         grouped: HashSet::new(),
         auth_hmac: AuthHmacReader::default(),
@@ -84,12 +84,9 @@ pub(in crate::conf) fn config(
     }
 
     config.global = std::mem::take(&mut cx.global);
-    pass_order::resolve(cx.findings, &mut config, &mut cx.settings.provisional_trackers);
-    if !compatibility.has_provisional_checks() {
-        cx.settings.provisional_trackers.clear();
-    }
+    pass_order::resolve(cx.findings, &mut config, compatibility);
     cx.findings.set_block(None);
-    (config, cx.settings, cx.auth_hmac)
+    (config, cx.auth_hmac)
 }
 
 /// Separates the recognized top-level statements from the skipped ones.
@@ -131,11 +128,11 @@ fn block(cx: &mut Context<'_>, config: &mut Config, s: Known<'_>) {
 }
 
 fn setting(cx: &mut Context<'_>, s: Known<'_>) {
-    let mut settings = std::mem::take(&mut cx.settings);
-    if !cx.row(settings_keywords::TOP_LEVEL, s.key, s.stmt, &mut settings) {
+    let mut global = std::mem::take(&mut cx.global);
+    if !cx.row(TOP_LEVEL_ROWS, s.key, s.stmt, &mut global) {
         cx.assert_unused(s.key, &TOP);
     }
-    cx.settings = settings;
+    cx.global = global;
 }
 
 fn ssl(cx: &mut Context<'_>, stmt: Stmt<'_>, to: &mut Ssl) {

@@ -71,6 +71,7 @@ impl Context<'_> {
     /// Parses `NAME [weight N [reverse|noreverse]]`.
     fn reference(&mut self, s: Stmt<'_>, max: i64) -> Option<Reference> {
         let name = Self::text(s, 0)?;
+        let mut is_provisional = false;
         let weight = match s.get(1) {
             None => At::assumed(INHERITED_WEIGHT),
             Some("weight") if s.get(2).is_none() => {
@@ -81,7 +82,7 @@ impl Context<'_> {
                 self.findings
                     .warning("missing-value", s.place(1), message)
                     .help("write weight N, or nothing");
-                self.settings.provisional_trackers.insert(name.place);
+                is_provisional = self.compatibility.has_provisional_checks();
                 At::assumed(INHERITED_WEIGHT)
             }
             Some("weight") => {
@@ -99,6 +100,6 @@ impl Context<'_> {
                 At::assumed(INHERITED_WEIGHT)
             }
         };
-        Some(Reference { name, weight })
+        Some(Reference { name, weight, is_provisional })
     }
 }

@@ -3,34 +3,23 @@
 use super::quoting::{command_line, owner, quote};
 use super::writer::Writer;
 use super::{global_defs, virtual_servers, vrrp_instances};
-use crate::conf::model::{
-    AuthHmacBlocks, BfdSession, Config, Global, Script, Settings, Ssl, TrackFile, TrackProcess, VirtualServer,
-};
+use crate::conf::At;
+use crate::conf::model::{BfdSession, Config, Global, Script, Ssl, TrackFile, TrackProcess, VirtualServer};
+use crate::conf::schema::global_defs::TOP_LEVEL_ROWS;
 use crate::conf::schema::health_check_keywords::SSL_ROWS;
-use crate::conf::schema::settings_keywords;
 use crate::conf::schema::tracking_keywords::{BFD_ROWS, FILE_ROWS, PROCESS_ROWS, SCRIPT_ROWS};
-use crate::conf::{At, Parsed};
 
 /// Prints a whole configuration as a file. `auth_hmac` keys that are not in a file are replaced by an invalid placeholder.
-pub fn print_parsed(parsed: &Parsed) -> String {
-    file(&parsed.config, &parsed.settings, &parsed.auth_hmac)
-}
-
-/// Prints only what [`Config`] holds. Use [`print_parsed`] for a configuration that was read from a file.
 pub fn print(config: &Config) -> String {
-    file(config, &Settings::default(), &AuthHmacBlocks::new())
-}
-
-fn file(config: &Config, settings: &Settings, auth_hmac: &AuthHmacBlocks) -> String {
     let mut out = Writer::default();
     out.optional("net_namespace", config.global.net_namespace.as_ref());
-    out.rows(settings_keywords::TOP_LEVEL, settings, &Settings::default(), |_, _| {});
-    global_defs::print(&mut out, &config.global, settings);
+    out.rows(TOP_LEVEL_ROWS, &config.global, &Global::default(), |_, _| {});
+    global_defs::print(&mut out, &config.global);
     config.scripts.iter().for_each(|s| script(&mut out, s));
     config.track_files.iter().for_each(|f| track_file(&mut out, f));
     config.track_processes.iter().for_each(|p| track_process(&mut out, p));
     config.bfd_sessions.iter().for_each(|b| bfd_session(&mut out, b));
-    vrrp_instances::print(&mut out, config, settings, auth_hmac);
+    vrrp_instances::print(&mut out, config);
     if config.ssl != Ssl::default() {
         out.block("SSL", |out| out.rows(SSL_ROWS, &config.ssl, &Ssl::default(), |_, _| {}));
     }

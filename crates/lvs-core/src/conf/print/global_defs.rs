@@ -3,18 +3,16 @@
 use std::fmt::Write as _;
 
 use super::{Writer, owner, quote, vrrp_instances};
-use crate::conf::model::{FlushOnStop, Garp, Global, Settings, SyncDaemon, VrrpVersion};
+use crate::conf::model::{FlushOnStop, Garp, Global, SyncDaemon, VrrpVersion};
 use crate::conf::schema::global_defs::ROWS;
-use crate::conf::schema::settings_keywords;
 
-pub(super) fn print(out: &mut Writer, g: &Global, settings: &Settings) {
+pub(super) fn print(out: &mut Writer, g: &Global) {
     // The lower-priority settings default to the master's.
     let Garp { master_delay: lower_prio_delay, master_repeat: lower_prio_repeat, .. } = g.garp;
     let garp = Garp { lower_prio_delay, lower_prio_repeat, ..Garp::default() };
     let defaults = Global { garp, ..Global::default() };
     let mut inside = Writer { depth: 1, ..Writer::default() };
     inside.rows(ROWS, g, &defaults, |out, key| custom_keyword(out, key, g, &defaults));
-    inside.rows(settings_keywords::GLOBAL_DEFS, settings, &Settings::default(), |_, _| {});
     if !inside.text.is_empty() {
         out.block("global_defs", |out| out.text.push_str(&inside.text));
     }

@@ -13,7 +13,7 @@ mod virtual_servers;
 mod vrrp_instances;
 mod writer;
 
-pub use config::{print, print_parsed, virtual_server};
+pub use config::{print, virtual_server};
 use quoting::{command_line, escape, owner, quote, seconds};
 use writer::Writer;
 

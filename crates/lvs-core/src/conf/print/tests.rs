@@ -3,8 +3,8 @@ mod keywords;
 use proptest::prelude::*;
 
 use super::*;
-use crate::conf::model::{Config, Settings};
-use crate::conf::{Env, NoFiles, Severity, parse, parse_with_auth};
+use crate::conf::model::Config;
+use crate::conf::{Env, NoFiles, Severity, parse};
 
 fn read(text: &str) -> Config {
     let (config, _) = parse("f", text.as_bytes(), &mut NoFiles, &Env::default());
@@ -12,15 +12,10 @@ fn read(text: &str) -> Config {
     Config { left_out: Vec::new(), ..config }
 }
 
-fn read_settings(text: &str) -> Settings {
-    parse_with_auth("f", text.as_bytes(), &mut NoFiles, &Env::default()).settings
-}
-
 /// Asserts that the text survives a parse, print and parse round trip, and returns the printed text.
 fn round_trip(text: &str) -> String {
     let config = read(text);
-    let printed = print_parsed(&parse_with_auth("f", text.as_bytes(), &mut NoFiles, &Env::default()));
-    assert_eq!(read_settings(text), read_settings(&printed), "{printed}");
+    let printed = print(&config);
     let (again, findings) = parse("f", printed.as_bytes(), &mut NoFiles, &Env::default());
     let errors: Vec<_> = findings.iter().filter(|d| d.severity == Severity::Error).collect();
     assert!(errors.is_empty(), "{errors:?}\n{printed}");

@@ -10,18 +10,17 @@ use super::{Writer, quote, seconds};
 use crate::addr::Family;
 use crate::conf::At;
 use crate::conf::model::{
-    Address, AuthHmac, AuthHmacBlocks, Config, DEFAULT_STATIC_INTERFACE, DEFAULT_UNICAST_TTL, Garp,
-    GarpGroup, Global, InitialState, Instance, InstanceSettings, LinkDelay, Notify, Peer, Reference,
-    Settings, SyncGroup, Tracking, Unicast, Vmac, VrrpVersion, Weight,
+    Address, AuthHmac, Config, DEFAULT_STATIC_INTERFACE, DEFAULT_UNICAST_TTL, Garp, GarpGroup, Global,
+    InitialState, Instance, LinkDelay, Notify, Peer, Reference, SyncGroup, Tracking, Unicast, Vmac,
+    VrrpVersion, Weight,
 };
-use crate::conf::schema::settings_keywords;
 use crate::conf::schema::top_level_keywords::GARP_GROUP_ROWS;
 use crate::conf::schema::vrrp_instance_keywords::{INSTANCE_ROWS, MISC_INSTANCE_ROWS, NOTIFY_ROWS};
 
 /// Prints the instances, sync groups, link delays, GARP and track groups, and static addresses, routes and rules.
-pub(super) fn print(out: &mut Writer, config: &Config, settings: &Settings, auth: &AuthHmacBlocks) {
+pub(super) fn print(out: &mut Writer, config: &Config) {
     for i in &config.instances {
-        instance(out, i, settings.vrrp_instances.get(&*i.name), auth.get(&*i.name), config);
+        instance(out, i, config);
     }
     config.sync_groups.iter().for_each(|g| sync_group(out, g, config));
 
@@ -83,13 +82,7 @@ pub(super) fn extra_if(out: &mut Writer, key: &str, g: &Garp, defaults: &Garp) {
     }
 }
 
-fn instance(
-    out: &mut Writer,
-    i: &Instance,
-    settings: Option<&InstanceSettings>,
-    auth: Option<&AuthHmac>,
-    config: &Config,
-) {
+fn instance(out: &mut Writer, i: &Instance, config: &Config) {
     let global = &config.global;
     let mut defaults = Instance::new(i.name.clone(), global);
     if i.strict.value {
@@ -103,15 +96,12 @@ fn instance(
             election_keyword(out, key, i, global);
             transport_keyword(out, key, i, global);
         });
-        if let Some(auth) = auth {
+        if let Some(auth) = &i.auth_hmac {
             print_auth_hmac(out, auth);
         }
         tracking(out, &i.track, config);
         notify(out, &i.notify, global);
         out.rows(MISC_INSTANCE_ROWS, i, &defaults, |_, _| ());
-        if let Some(settings) = settings {
-            out.rows(settings_keywords::VRRP_INSTANCE, settings, &InstanceSettings::default(), |_, _| ());
-        }
     });
 }
 

@@ -3,20 +3,16 @@
 use crate::conf::model::Global;
 use crate::conf::schema::field_binding::Value::*;
 use crate::conf::schema::field_binding::{ANY_DURATION, NONZERO_DURATION, Row, Rows, field, keywords, used};
-use crate::conf::schema::{Block, CHECK, DAEMONS, Keyword, TABLE, VRRP, settings_keywords};
+use crate::conf::schema::{Block, CHECK, DAEMONS, Keyword, TABLE, VRRP};
 
 pub(in crate::conf::schema) static GLOBAL: Block = Block {
     name: "global_defs",
-    keywords: &[
-        keywords!(ROWS),
-        keywords!(settings_keywords::GLOBAL_DEFS),
-        TOP_LEVEL_SETTINGS,
-        keywords!(settings_keywords::TOP_LEVEL),
-    ],
+    keywords: &[keywords!(ROWS), TOP_LEVEL_SETTINGS, keywords!(TOP_LEVEL_ROWS)],
 };
 
 /// The keywords that are allowed only inside `global_defs`.
-pub(crate) const ROWS: Rows<Global> = &[COMMON, VRRP_DEFAULTS, LVS_SETTINGS, PROCESS, MAIL, REPORTING, OTHER];
+pub(crate) const ROWS: Rows<Global> =
+    &[COMMON, VRRP_DEFAULTS, LVS_SETTINGS, PROCESS, MAIL, REPORTING, OTHER, FILES];
 
 const NO_AGENTX: &str =
     "SNMP is empty until snmpd.conf has the 'vrrpd snmp' lines from vrrpd(8); then remove this keyword";
@@ -192,6 +188,22 @@ const PROCESS: &[Row<Global>] = &[
     Row::ignored("bfd_process_name", Discarded("NAME"), "name of a child process"),
     Row::unsupported("random_seed", Discarded("N"), "seed for random numbers", "${_RANDOM} differs between hosts and between reloads"),
 ];
+
+#[rustfmt::skip]
+const FILES: &[Row<Global>] = &[
+    Row::used(DAEMONS, "data_use_instance", Switch(field!(data_use_instance)), "insert net_namespace and instance into the names of the dump files, as in keepalived.NAME.data; default off"),
+    Row::used(DAEMONS, "state_file_location", Text(field!(state_file_location), "PATH"), "file for the dump that SIGUSR1 requests, or its directory with a final /; tcpcheck adds _checker to a file's name; default /tmp/"),
+    Row::used(DAEMONS, "umask", Mask(field!(umask)), "under the name keepalived, the file creation mask of scripts, FIFOs and init_file, such as 022 or IWGRP | IWOTH; read at startup; default 0177"),
+    Row::used(VRRP, "stats_file_location", Text(field!(stats_file_location), "PATH"), "like state_file_location, for keepalived.stats"),
+    Row::used(VRRP, "json_file_location", Text(field!(json_file_location), "PATH"), "like state_file_location, for keepalived.json"),
+];
+
+/// The settings that have an effect only outside all blocks.
+#[rustfmt::skip]
+pub(crate) const TOP_LEVEL_ROWS: Rows<Global> = &[&[
+    Row::used(DAEMONS, "instance", Text(field!(instance), "NAME"), "under the name keepalived, the default PID files are /run/keepalived/keepalived_NAME.pid and so on; effective only at the top level"),
+    Row::used(DAEMONS, "use_pid_dir", Flag(field!(use_pid_dir)), "under the name keepalived, the default PID files are in /run/keepalived; effective only at the top level"),
+]];
 
 /// Top-level settings that some keepalived versions also accept inside `global_defs`.
 #[rustfmt::skip]

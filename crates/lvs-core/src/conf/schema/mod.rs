@@ -8,7 +8,6 @@ pub(super) mod field_binding;
 pub(super) mod global_defs;
 pub(super) mod health_check_keywords;
 mod man_page;
-pub(super) mod settings_keywords;
 pub(super) mod top_level_keywords;
 pub(super) mod tracking_keywords;
 mod types;

@@ -4,16 +4,13 @@ use super::field_binding::Value::*;
 use super::field_binding::{NONZERO_DURATION, Rows, field, keywords, used};
 use super::global_defs;
 use super::types::{ALL, Block, CHECK, DAEMONS, Keyword, LVS, Status, Tool, VRRP};
-use super::{
-    health_check_keywords, settings_keywords, tracking_keywords, virtual_server_keywords,
-    vrrp_instance_keywords,
-};
+use super::{health_check_keywords, tracking_keywords, virtual_server_keywords, vrrp_instance_keywords};
 use crate::conf::model::GarpGroup;
 
 /// The keywords that are allowed at the top level.
 pub static TOP: Block = Block {
     name: "the top level",
-    keywords: &[TOP_KEYWORDS, global_defs::TOP_LEVEL_SETTINGS, keywords!(settings_keywords::TOP_LEVEL)],
+    keywords: &[TOP_KEYWORDS, global_defs::TOP_LEVEL_SETTINGS, keywords!(global_defs::TOP_LEVEL_ROWS)],
 };
 
 #[rustfmt::skip]

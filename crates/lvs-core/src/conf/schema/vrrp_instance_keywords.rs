@@ -4,18 +4,12 @@ use std::time::Duration;
 
 use super::field_binding::Value::*;
 use super::field_binding::{ANY_DURATION, Row, Rows, field, keywords, used};
-use super::{Block, Keyword, keyword, settings_keywords};
+use super::{Block, Keyword, keyword};
 use crate::conf::model::{Instance, Notify, SyncGroup};
 
 pub(super) static INSTANCE: Block = Block {
     name: "vrrp_instance",
-    keywords: &[
-        keywords!(INSTANCE_ROWS),
-        TRACKING,
-        keywords!(NOTIFY_ROWS),
-        keywords!(MISC_INSTANCE_ROWS),
-        keywords!(settings_keywords::VRRP_INSTANCE),
-    ],
+    keywords: &[keywords!(INSTANCE_ROWS), TRACKING, keywords!(NOTIFY_ROWS), keywords!(MISC_INSTANCE_ROWS)],
 };
 
 /// The keywords that only instances have.
@@ -182,6 +176,7 @@ const MISC_INSTANCE: &[Row<Instance>] = &[
     used("lvs_sync_daemon_interface", Custom("IF"), "old form of lvs_sync_daemon IF INSTANCE"),
     Row::old("lvs_sync_daemon_inteface", "lvs_sync_daemon_interface", "IF"),
     Row::<Instance>::ignored("debug", Count(field!(debug), 0..=4), "log verbosity; use the option -v instead"),
+    Row::ignored("vrf", Text(field!(vrf), "IF"), "VRF of a unicast instance without an interface; vrrpd uses the VRF of the VIPs' interface"),
 ];
 
 #[rustfmt::skip]

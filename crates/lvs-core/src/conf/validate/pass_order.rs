@@ -1,7 +1,5 @@
 //! Runs the rules that need the whole configuration, in order.
 
-use std::collections::BTreeSet;
-
 use super::duplicate_blocks::{drop_duplicates, reject_duplicate_vrids};
 use super::email::undeliverable_email;
 use super::health_checks::{invalid_regexes, missing_health_check, note_detection_times, port_zero_checks};
@@ -23,19 +21,16 @@ use super::{
     director_as_real_server, firewall_drops_vrrp, health_checks, lvs_sync_daemon, track_references,
     virtual_servers, vmac_names,
 };
+use crate::compatibility::Compatibility;
+use crate::conf::Env;
 use crate::conf::findings::Findings;
 use crate::conf::model::Config;
 use crate::conf::schema::block_names::{
     BFD, INSTANCE, SCRIPT, SERVER, SERVER_GROUP, SYNC_GROUP, TRACK_FILE, TRACK_PROCESS,
 };
-use crate::conf::{Env, Place};
 
-/// Validates and resolves all references between blocks. Adds the trackers that keepalived ignores to `provisional`.
-pub(in crate::conf) fn resolve(
-    findings: &mut Findings,
-    config: &mut Config,
-    provisional: &mut BTreeSet<Place>,
-) {
+/// Validates and resolves all references between blocks.
+pub(in crate::conf) fn resolve(findings: &mut Findings, config: &mut Config, compatibility: Compatibility) {
     let left = &mut config.left_out;
     drop_duplicates(findings, INSTANCE, &mut config.instances, left, |i| &i.name);
     drop_duplicates(findings, SCRIPT, &mut config.scripts, left, |s| &s.name);
@@ -50,7 +45,7 @@ pub(in crate::conf) fn resolve(
     vmac_names::leave_out_shared(findings, &mut config.instances, &mut config.left_out);
     vmac_names::drop_duplicate_names(findings, &mut config.instances);
     vmac_names::set_names(config);
-    track_references::resolve(findings, config, provisional);
+    track_references::resolve(findings, config, compatibility);
     members(findings, config);
     groups_of_one(findings, config);
     ignore_weights(findings, config);

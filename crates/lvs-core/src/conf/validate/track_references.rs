@@ -1,7 +1,8 @@
 //! Resolves the items that instances and groups track. A line without a weight inherits the item's own.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
+use crate::compatibility::Compatibility;
 use crate::conf::findings::Findings;
 use crate::conf::model::{Config, Reference, Tracking, Weight};
 use crate::conf::schema::block_names::{BFD, SCRIPT, TRACK_FILE, TRACK_PROCESS};
@@ -17,15 +18,15 @@ pub(in crate::conf) const INHERITED_REVERSE: i32 = 1 << 16;
 /// Explains the effect of a tracker that keepalived ignores.
 pub(in crate::conf) const PROVISIONAL: &str = "under the keepalived command, it makes this host the last choice instead of causing FAULT, unless it begins to fail on the master";
 
-/// Resolves every tracking line, and drops those with unknown names. Adds those that refer to a later block to `provisional`.
-pub(super) fn resolve(findings: &mut Findings, config: &mut Config, provisional: &mut BTreeSet<Place>) {
+/// Resolves every tracking line, and drops those with unknown names. One that refers to a later block may be provisional.
+pub(super) fn resolve(findings: &mut Findings, config: &mut Config, compatibility: Compatibility) {
     let known = Names::of(config);
     for i in &mut config.instances {
         let own = i.interface.as_ref().map(|i| i.value.clone());
-        tracking(findings, &i.name.value, &mut i.track, &known, own.as_deref(), provisional);
+        tracking(findings, &i.name.value, &mut i.track, &known, own.as_deref(), compatibility);
     }
     for g in &mut config.sync_groups {
-        tracking(findings, &g.name.value, &mut g.track, &known, None, provisional);
+        tracking(findings, &g.name.value, &mut g.track, &known, None, compatibility);
     }
 }
 
@@ -62,7 +63,7 @@ fn tracking(
     track: &mut Tracking,
     known: &Names,
     own: Option<&str>,
-    provisional: &mut BTreeSet<Place>,
+    compatibility: Compatibility,
 ) {
     for r in &mut track.interfaces {
         if r.weight.value == INHERITED_WEIGHT {
@@ -79,10 +80,10 @@ fn tracking(
         findings.warning("own-interface", r.name.place, message).help("remove the line");
         false
     });
-    references(findings, owner, SCRIPT, &mut track.scripts, &known.scripts, provisional);
-    references(findings, owner, TRACK_FILE, &mut track.files, &known.files, provisional);
-    references(findings, owner, TRACK_PROCESS, &mut track.processes, &known.processes, provisional);
-    references(findings, owner, BFD, &mut track.bfd, &known.bfd, provisional);
+    references(findings, owner, SCRIPT, &mut track.scripts, &known.scripts, compatibility);
+    references(findings, owner, TRACK_FILE, &mut track.files, &known.files, compatibility);
+    references(findings, owner, TRACK_PROCESS, &mut track.processes, &known.processes, compatibility);
+    references(findings, owner, BFD, &mut track.bfd, &known.bfd, compatibility);
 }
 
 /// Resolves the weight of a line that has neither `reverse` nor `noreverse`.
@@ -99,7 +100,7 @@ fn references(
     what: &str,
     list: &mut Vec<Reference>,
     known: &TrackedItems,
-    provisional: &mut BTreeSet<Place>,
+    compatibility: Compatibility,
 ) {
     list.retain_mut(|r| {
         let Some((weight, place)) = known.get(&r.name.value) else {
@@ -126,7 +127,7 @@ fn references(
                 .warning("defined-later", r.name.place, message)
                 .help(format!("move the {what} above {owner}"))
                 .related_location("defined here", *place);
-            provisional.insert(r.name.place);
+            r.is_provisional = compatibility.has_provisional_checks();
         }
         true
     });

@@ -38,15 +38,16 @@ pub struct DumpFiles {
 
 impl DumpFiles {
     /// Reads `state_file_location` and its relatives.
-    pub fn of(Parsed { config, settings, compatibility, .. }: &Parsed) -> Self {
+    pub fn of(Parsed { config, compatibility, .. }: &Parsed) -> Self {
+        let global = &config.global;
         let text = |setting: &Option<At<String>>| setting.as_ref().map(|text| text.value.clone());
-        let names = [&config.global.net_namespace, &settings.instance].into_iter().filter_map(text);
+        let names = [&global.net_namespace, &global.instance].into_iter().filter_map(text);
         Self {
             compatibility: *compatibility,
-            state: text(&settings.state_file_location),
-            stats: text(&settings.stats_file_location),
-            json: text(&settings.json_file_location),
-            instance: names.filter(|_| *settings.data_use_instance).collect::<Vec<_>>().join("_"),
+            state: text(&global.state_file_location),
+            stats: text(&global.stats_file_location),
+            json: text(&global.json_file_location),
+            instance: names.filter(|_| *global.data_use_instance).collect::<Vec<_>>().join("_"),
         }
     }
 

@@ -4,7 +4,11 @@ use proptest::prelude::*;
 use super::*;
 
 fn reference(name: &str, value: i32, reverse: bool) -> Reference {
-    Reference { name: At::assumed(name.to_owned()), weight: At::assumed(Weight { value, reverse }) }
+    Reference {
+        name: At::assumed(name.to_owned()),
+        weight: At::assumed(Weight { value, reverse }),
+        is_provisional: false,
+    }
 }
 
 fn scripts(lines: &[(&str, i32, bool)]) -> Tracking {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::block::Draft;
 use crate::conf::findings::Findings;
-use crate::conf::model::{AuthHmac, AuthHmacBlocks, HmacKey, HmacMode};
+use crate::conf::model::{AuthHmac, HmacKey, HmacMode};
 use crate::conf::parse::context::Context;
 use crate::conf::syntax::Stmt;
 use crate::conf::{At, Files, Host, Place};
@@ -30,11 +30,10 @@ pub(crate) struct KeyFile {
 /// Reads the key file at an absolute path.
 pub(crate) type ReadKeyFile = fn(&str) -> io::Result<KeyFile>;
 
-/// The parser state for `auth_hmac`: the blocks read so far, and the function that reads key files, if they are needed.
+/// The parser state for `auth_hmac`: the places of the literal keys, and the function that reads key files, if they are needed.
 #[derive(Default)]
 pub(in crate::conf) struct AuthHmacReader {
     pub(in crate::conf) read_key_file: Option<ReadKeyFile>,
-    pub(in crate::conf) blocks: AuthHmacBlocks,
     literal_keys: Vec<Place>,
 }
 
@@ -95,14 +94,13 @@ pub(super) fn read(cx: &mut Context<'_>, instance: Stmt<'_>, d: &mut Draft<'_>) 
     }
     let Some(active_key) = active_key(cx, &lines, place) else { return };
     let window = lines.time_window.unwrap_or((*d.out.advert_interval * 3).max(MIN_DEFAULT_WINDOW));
-    let block = AuthHmac {
+    d.out.auth_hmac = Some(AuthHmac {
         keys: lines.keys,
         key_files: lines.key_files,
         active_key,
         mode: lines.mode.map_or(HmacMode::Enforce, |mode| *mode),
         time_window: (!lines.is_monotonic).then_some(window.min(Duration::from_secs(MAX_WINDOW_SECS))),
-    };
-    cx.auth_hmac.blocks.entry(d.out.name.value.clone()).or_insert(block);
+    });
 }
 
 fn line(cx: &mut Context<'_>, s: Stmt<'_>, lines: &mut Lines) {
@@ -209,7 +207,7 @@ fn error(cx: &mut Context<'_>, place: Place, problem: &str, help: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::conf::print::print_parsed;
+    use crate::conf::print::print;
     use crate::conf::{Env, NoFiles, Parsed, parse_with};
 
     const SECRET: &str = "Geheim-Geheim-Geheim-Geheim-Geheim";
@@ -250,7 +248,7 @@ mod tests {
             "advert_int 3\nauth_hmac {{\nkey 1 SECRET\nkey 2 hex:{hex}\nkey 255 file:/k\nactive_key 2\n}}"
         ));
         assert_eq!(codes(&parsed), [""; 0]);
-        let block = &parsed.auth_hmac["V"];
+        let block = parsed.config.instances[0].auth_hmac.as_ref().unwrap();
         let keys: Vec<_> = block.keys.values().map(HmacKey::expose).collect();
         assert_eq!(keys, [SECRET.as_bytes(), &[0x0a; 64], &[0xab; 32]]);
         let defaults = (2, HmacMode::Enforce, Some(Duration::from_secs(9)));
@@ -315,11 +313,11 @@ mod tests {
 
     #[test]
     fn an_export_keeps_the_block_but_no_key() {
-        let export = print_parsed;
+        let export = |parsed: &Parsed| print(&parsed.config);
         for replay in ["anti_replay monotonic", "time_window 7"] {
             let parsed =
                 parse_instance(&format!("auth_hmac {{\nkey 3 file:/k\nmode permissive\n{replay}\n}}"));
-            assert_eq!(parse_text(&export(&parsed)).auth_hmac, parsed.auth_hmac);
+            assert_eq!(parse_text(&export(&parsed)).config.instances, parsed.config.instances);
         }
         let exported = export(&parse_instance("auth_hmac {\nkey 3 SECRET\n}"));
         assert!(!exported.contains("Geheim"), "{exported}");

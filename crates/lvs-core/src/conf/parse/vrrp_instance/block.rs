@@ -3,14 +3,12 @@
 use std::net::IpAddr;
 
 use super::required_settings;
-use crate::conf::model::{
-    DEFAULT_UNICAST_TTL, InitialState, Instance, InstanceSettings, SyncDaemon, Unicast, VrrpVersion,
-};
+use crate::conf::model::{DEFAULT_UNICAST_TTL, InitialState, Instance, SyncDaemon, Unicast, VrrpVersion};
 use crate::conf::parse::context::Context;
 use crate::conf::parse::fallback::Fallback;
 use crate::conf::parse::values::{byte, name, off, on};
 use crate::conf::schema::vrrp_instance_keywords::{INSTANCE_ROWS, MISC_INSTANCE_ROWS};
-use crate::conf::schema::{Block, block_names, settings_keywords};
+use crate::conf::schema::{Block, block_names};
 use crate::conf::syntax::Stmt;
 use crate::conf::{At, Place};
 
@@ -42,13 +40,9 @@ pub(super) struct Draft<'t> {
 pub(in crate::conf::parse) fn read(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<Instance> {
     let keywords = block_names::keywords(block_names::INSTANCE);
     let mut draft = Draft::new(cx, stmt);
-    let mut settings = InstanceSettings::default();
     for s in cx.statements(stmt, keywords) {
-        if !cx.row(settings_keywords::VRRP_INSTANCE, s.key, s.stmt, &mut settings) {
-            line(cx, s.key, s.stmt, &mut draft, keywords);
-        }
+        line(cx, s.key, s.stmt, &mut draft, keywords);
     }
-    cx.settings.vrrp_instances.insert(draft.out.name.value.clone(), settings);
     required_settings::finish(cx, draft, stmt)
 }
 

@@ -7,7 +7,7 @@ use crate::conf::schema::{Keyword, Status, TOP, blocks};
 const WITHOUT_EFFECT: [(&str, &str); 9] = [
     ("accept", "the default"),
     ("preempt", "the default"),
-    ("auth_hmac", "not part of Config; tested with its reader"),
+    ("auth_hmac", "needs a key; tested with its reader"),
     ("auth_type", "already set in the test block"),
     ("process", "already set in the test block"),
     ("file", "already set in the test block"),
@@ -139,7 +139,7 @@ fn files(path: &[&str], line: &str) -> Vec<String> {
 
 /// Asserts the round trip, and returns true if the line changes the configuration.
 fn changes_config(path: &[&str], line: &str) -> bool {
-    let values = |text: String| (Config { outline: Default::default(), ..read(&text) }, read_settings(&text));
+    let values = |text: String| Config { outline: Default::default(), ..read(&text) };
     let with = files(path, line).into_iter().inspect(|text| drop(round_trip(text))).map(values);
     let without = files(path, "").into_iter().map(values);
     with.zip(without).filter(|(with, without)| with != without).count() > 0
@@ -149,8 +149,8 @@ fn changes_config(path: &[&str], line: &str) -> bool {
 fn every_keyword_is_printed_and_read_back() {
     let (mut lost, mut kept) = (Vec::new(), 0);
     blocks(&mut |path, block| {
-        let is_in_config = block.name != "auth_hmac";
-        for keyword in block.iter().filter(|k| is_in_config && !matches!(k.status, Status::Foreign(_))) {
+        let has_samples = block.name != "auth_hmac";
+        for keyword in block.iter().filter(|k| has_samples && !matches!(k.status, Status::Foreign(_))) {
             let of = match keyword.status {
                 Status::Old(of) => block.find(of).unwrap(),
                 _ => keyword,
