@@ -3,18 +3,19 @@
 
 use std::time::Duration;
 
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::findings::report::{Format, report};
 use lvs_core::conf::print::print;
-use lvs_core::conf::{Config, Diag, Env, NoFiles, Parsed, Severity, parse_with_auth};
+use lvs_core::conf::{Config, Diag, Env, NoFiles, Severity, parse};
 use nix::time::{ClockId, clock_gettime};
 
 /// The CPU time limit is a base plus an amount per byte, about ten times what valid files need when instrumented.
 const BASE_TIME_LIMIT: Duration = Duration::from_millis(200);
 const TIME_LIMIT_PER_BYTE: Duration = Duration::from_micros(100);
 
-fn read(text: &[u8]) -> Parsed {
+fn read(text: &[u8]) -> (Config, Vec<Diag>) {
     let env = Env { id: "me".to_owned(), ..Env::default() };
-    parse_with_auth("f", text, &mut NoFiles, &env)
+    parse("f", text, &mut NoFiles, &env)
 }
 
 /// Returns the CPU time used by this thread.
@@ -42,8 +43,7 @@ pub fn conf(text: &[u8]) {
 }
 
 fn check_invariants(text: &[u8]) {
-    let parsed = read(text);
-    let Parsed { config, findings, .. } = &parsed;
+    let (config, findings) = &read(text);
     let lines = text.iter().filter(|b| **b == b'\n').count() + 1;
     for d in findings {
         if let Some(e) = &d.at {
@@ -61,12 +61,12 @@ fn check_invariants(text: &[u8]) {
         assert_round_trip(&without_keys);
     }
     // Building vrrpd's setup must not panic either.
-    let _ = vrrpd::config::from_keepalived_conf(&parsed);
+    let _ = vrrpd::config::from_keepalived_conf(config, Compatibility::Native);
 }
 
 fn assert_round_trip(config: &Config) {
     let printed = print(config);
-    let (reparsed, findings) = read(printed.as_bytes()).into();
+    let (reparsed, findings) = read(printed.as_bytes());
     let errors: Vec<&Diag> = findings.iter().filter(|d| d.severity == Severity::Error).collect();
     assert!(errors.is_empty(), "the printed configuration is invalid: {errors:?}\n{printed}");
     // The outline differs, because printing omits statements without effect.

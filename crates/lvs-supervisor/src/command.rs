@@ -162,7 +162,7 @@ fn flush(options: &Options) -> io::Result<u8> {
 fn namespace_and_global(options: &Options) -> (Option<String>, Global) {
     let path = options.file.to_str().filter(|_| options.file.is_file());
     let parsed =
-        path.and_then(|path| config::load_as(Compatibility::Keepalived, path, Tool::Tcpcheck, None).ok());
+        path.and_then(|path| config::load(Compatibility::Keepalived, path, Tool::Tcpcheck, None).ok());
     let global = parsed.map(|parsed| parsed.config.global).unwrap_or_default();
     let configured = global.net_namespace.as_deref().cloned();
     (options.namespace.clone().or(configured), global)
@@ -180,7 +180,7 @@ fn serve(options: &Options, starter: Option<Starter>) -> io::Result<u8> {
     // A background daemon must release standard error, because its caller may read until end of file.
     let syslog =
         if options.log_console && options.dont_fork { None } else { Some(Syslog::take_stderr(facility)?) };
-    logger::init(NAME, LevelFilter::Info)?;
+    logger::init(Compatibility::Keepalived, NAME, LevelFilter::Info)?;
     options.without_effect.iter().for_each(|line| log::warn!("{line}"));
     starter.map_or(Ok(()), Starter::ready)?;
     let status = parent.run(&mut pid_file);

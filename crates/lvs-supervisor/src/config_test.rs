@@ -48,7 +48,7 @@ const REPORTED_NOTES: [&str; 5] =
 /// Validates the configuration and returns the exit status. Findings go to `log`, or else to standard error.
 pub(super) fn run(options: &Options, log: Option<&Path>) -> io::Result<u8> {
     let name = options.file.to_string_lossy();
-    let read = config::load_and_validate_as(Compatibility::Keepalived, &name, None);
+    let read = config::load_and_validate(Compatibility::Keepalived, &name, None);
     let (config, findings) =
         read.as_ref().map_or((None, &[][..]), |(config, all)| (Some(config), all.as_slice()));
     let script_error = config.filter(|config| is_testable(config)).and_then(fatal_script_error);
@@ -113,7 +113,7 @@ fn is_fatal(finding: &Diag, config: &Config) -> bool {
 fn fatal_script_error(config: &Config) -> Option<ScriptError> {
     let policy = ScriptPolicy::new(&config.global).with_compatibility(Compatibility::Keepalived);
     let mut accounts = Accounts::default();
-    let mut rejection = |command| policy.prepare_with_accounts(command, &mut accounts).err();
+    let mut rejection = |command| policy.prepare(command, &mut accounts).err();
     if let Some(error) = config.tracked_scripts().find_map(|script| rejection(&script.command)) {
         return Some(error);
     }

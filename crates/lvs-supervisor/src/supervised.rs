@@ -46,7 +46,7 @@ const MAX_NOTIFICATION_BYTES: usize = 32 << 10;
 pub(super) fn pid_file_in_use(options: &Options) -> Option<PathBuf> {
     for child in [vrrpd(options), tcpcheck(options)].into_iter().filter(Supervised::is_taken) {
         let parsed =
-            config::load_as(Compatibility::Keepalived, options.file.to_str()?, child.tool, None).ok()?;
+            config::load(Compatibility::Keepalived, options.file.to_str()?, child.tool, None).ok()?;
         if child.is_needed(&parsed.config, &parsed.findings) {
             return Some(child.pid_file);
         }

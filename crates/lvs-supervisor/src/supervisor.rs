@@ -224,7 +224,7 @@ impl Supervisor {
     fn select_children(&mut self) -> Vec<String> {
         let mut errors = Vec::new();
         let file = self.file.to_string_lossy();
-        let mut loaded = config::load_as(self.braces.compatibility(), &file, Tool::Tcpcheck, None)
+        let mut loaded = config::load(self.braces.compatibility(), &file, Tool::Tcpcheck, None)
             .map(|parsed| (parsed.config, parsed.findings));
         if let Ok((config, findings)) = &mut loaded {
             let accepted = self.braces.apply(config, findings);

@@ -112,7 +112,7 @@ impl Validator<'_> {
             return allowed.contains_key(&program);
         }
         let place = self.files.show(command.argv.place);
-        match self.scripts.prepare_with_accounts(&program, accounts) {
+        match self.scripts.prepare(&program, accounts) {
             Ok((job, weakness)) => {
                 self.notes.extend(weakness.map(|text| (Level::Warn, format!("{place}: {text}"))));
                 // On its own, tcpcheck leaves the table in place when it stops, and lets its notify scripts finish.

@@ -69,7 +69,7 @@ impl Programs {
 
     fn resolve(&self, command: &Command, global: &Global, accounts: &mut Accounts) -> Resolved {
         let policy = ScriptPolicy::new(global).with_compatibility(self.compatibility);
-        let (job, warning) = policy.prepare_with_accounts(command, accounts)?;
+        let (job, warning) = policy.prepare(command, accounts)?;
         Ok((job.ending_with_daemon(), warning))
     }
 }

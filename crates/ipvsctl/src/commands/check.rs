@@ -7,7 +7,7 @@ use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{self, Diag, Severity};
 use lvs_core::runtime::cli::{ConfigId, ReportArgs};
 use lvs_core::runtime::config::table_facts::{RecordingLoader, host};
-use lvs_core::runtime::config::{env, validate_text_as};
+use lvs_core::runtime::config::{env, validate_text};
 use lvs_core::sys::output::print_findings;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::sys::resolver::System;
@@ -79,7 +79,7 @@ fn read(name: &str, bytes: Vec<u8>, no_host: bool) -> Located {
     let (config, mut findings) = if no_host {
         conf::parse(name, &bytes, &mut loader, &env())
     } else {
-        validate_text_as(Deployment::detect().compatibility(), name, &bytes, &mut loader)
+        validate_text(Deployment::detect().compatibility(), name, &bytes, &mut loader)
     };
     if config.outline.known == 0 {
         let message = unrecognized_format(name, &text, &findings);

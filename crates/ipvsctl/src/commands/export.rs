@@ -52,8 +52,8 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let mut table = match args.file.as_ref().or(args.config.as_ref()) {
         Some(file) if args.format == Format::Keepalived => match formats::read(file)? {
             // Keep the parts that are not in the table, such as VRRP instances, health checks and scripts.
-            Content::Config(parsed) => {
-                Results::print(&print::print(&parsed.config));
+            Content::Config(config) => {
+                Results::print(&print::print(&config));
                 return Ok(0);
             }
             Content::Table(file, _) => file.table,

@@ -27,7 +27,7 @@ const SNIFF_BYTES: u64 = 64 * 1024;
 /// The parsed contents of an input file.
 pub(crate) enum Content {
     /// A keepalived.conf, which also has settings that are not part of the table.
-    Config(Box<conf::Parsed>),
+    Config(Box<conf::Config>),
     /// A table, from JSON or rule lines.
     Table(TableFile, InputFormat),
 }
@@ -35,10 +35,10 @@ pub(crate) enum Content {
 impl From<Content> for TableFile {
     fn from(content: Content) -> Self {
         match content {
-            Content::Config(parsed) => {
+            Content::Config(config) => {
                 let mut file = Self::default();
-                file.table = desired::with_all_alive(&parsed.config);
-                file.timeouts = parsed.config.global.timeouts.map(|timeouts| timeouts.value);
+                file.table = desired::with_all_alive(&config);
+                file.timeouts = config.global.timeouts.map(|timeouts| timeouts.value);
                 file
             }
             Content::Table(file, _) => file,
@@ -106,8 +106,8 @@ fn content(file: &str, strictness: Strictness) -> Result<Content, Failure> {
         return Ok(Content::Table(table_file(name, &text)?, format));
     }
     let compatibility = Deployment::detect().compatibility();
-    let mut parsed = conf::parse_as(compatibility, name, &bytes, &mut Disk::default(), &env());
-    let (config, mut findings) = (&parsed.config, std::mem::take(&mut parsed.findings));
+    let (config, mut findings) =
+        conf::parse(name, &bytes, &mut Disk::default(), &conf::Env { compatibility, ..env() });
     if config.outline.known == 0 {
         return Err(Failure::Usage(unrecognized_format(name, &text, &findings)));
     }
@@ -118,7 +118,7 @@ fn content(file: &str, strictness: Strictness) -> Result<Content, Failure> {
         findings.retain(|d| d.concerns(Tool::Ipvsctl));
     }
     report(&findings, |d| strictness.stops(d))?;
-    Ok(Content::Config(Box::new(parsed)))
+    Ok(Content::Config(Box::new(config)))
 }
 
 /// Returns a `help:` line if `file` is the missing default, and this host has a saved table instead.

@@ -6,9 +6,10 @@ use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
 use lab::fixtures::corpus::{self, Copies};
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::Config;
 use lvs_core::conf::schema::Tool;
-use lvs_core::runtime::config::load_parsed;
+use lvs_core::runtime::config::load;
 
 mod forms;
 mod ours;
@@ -114,7 +115,8 @@ impl Difference {
 /// Returns the differences for one file.
 fn differences(file: &Path) -> Vec<Difference> {
     let name = title(file);
-    let parsed = load_parsed(&file.to_string_lossy(), Tool::Tcpcheck, None).expect("a readable file");
+    let parsed =
+        load(Compatibility::Native, &file.to_string_lossy(), Tool::Tcpcheck, None).expect("a readable file");
     let mut ours = ours::routers(&parsed);
     let config = parsed.config;
     let dump = match dump(file, &interfaces(&config)) {

@@ -1,9 +1,11 @@
-//! The inputs of a parser run besides the text: the configuration ID and facts about the host.
+//! The inputs of a parser run besides the text: the configuration ID, the dialect and facts about the host.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::net::IpAddr;
 
 use crate::addr::Family;
+use crate::compatibility::Compatibility;
 use crate::conf::model::Url;
 
 /// The environment in which a configuration is parsed.
@@ -17,6 +19,19 @@ pub struct Env {
     pub seed: u64,
     /// The validator for `regex` lines. `None` skips their validation.
     pub regex: Option<RegexValidator>,
+    /// The name under which the daemons run, which changes the meaning of a few lines.
+    pub compatibility: Compatibility,
+    /// The reader of the key files of `auth_hmac`. `None` leaves them unread.
+    pub read_key_file: Option<ReadKeyFile>,
+}
+
+/// Reads the key file at an absolute path.
+pub type ReadKeyFile = fn(&str) -> io::Result<KeyFile>;
+
+/// A key file of `auth_hmac`.
+pub struct KeyFile {
+    pub(crate) contents: Vec<u8>,
+    pub(crate) is_world_readable: bool,
 }
 
 /// Validates the `regex` of a URL, and returns the reason if the HTTP check cannot use it.

@@ -22,13 +22,11 @@ mod syntax;
 mod umask;
 mod validate;
 
-pub use environment::{DroppedVrrp, Env, Host, RegexValidator};
+pub use environment::{DroppedVrrp, Env, Host, KeyFile, ReadKeyFile, RegexValidator};
 pub use findings::{At, Diag, Excerpt, Files, Place, Severity};
 pub use limits::MAX_FILE_BYTES;
 pub use model::Config;
-pub(crate) use parse::vrrp_instance::auth_hmac::KeyFile;
-pub(crate) use pipeline::parse_with;
-pub use pipeline::{Parsed, parse, parse_as, parse_with_auth};
+pub use pipeline::{Parsed, parse};
 pub use syntax::{IncludeError, Loader, NoFiles, decode, decoded};
 pub use umask::parse_umask;
 pub use validate::{avoid_vmac_names, both_roles};

@@ -1,22 +1,12 @@
-//! The entry points that run all parsing stages.
+//! Runs all parsing stages.
 
 use super::{Config, Diag, Env, Loader, findings, syntax};
 use crate::compatibility::Compatibility;
 use crate::conf::parse::top_level;
-use crate::conf::parse::vrrp_instance::auth_hmac;
 use crate::conf::schema::{Block, TOP, Tool};
 use crate::conf::validate::{drop_invalid_blocks, pass_order};
 
-/// Parses the configuration `text`. Findings refer to it as `name`, `loader` supplies included files, and `env`
-/// describes the host.
-///
-/// Parsing never fails: valid blocks are returned in the configuration, and problems as findings. A block that contains
-/// an error is left out entirely; see [`super::model::LeftOut`].
-pub fn parse(name: &str, text: &[u8], loader: &mut dyn Loader, env: &Env) -> (Config, Vec<Diag>) {
-    parse_with_auth(name, text, loader, env).into()
-}
-
-/// The result of parsing a configuration: everything that the file configures, and the findings.
+/// A loaded keepalived.conf or table file, with its findings.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Parsed {
@@ -36,41 +26,21 @@ impl From<Parsed> for (Config, Vec<Diag>) {
     }
 }
 
-/// Parses like [`parse`], and returns the whole result. Key files are not read.
-pub fn parse_with_auth(name: &str, text: &[u8], loader: &mut dyn Loader, env: &Env) -> Parsed {
-    parse_as(Compatibility::Native, name, text, loader, env)
-}
-
-/// Like [`parse_with_auth`], for daemons that run with `compatibility`.
-pub fn parse_as(
-    compatibility: Compatibility,
-    name: &str,
-    text: &[u8],
-    loader: &mut dyn Loader,
-    env: &Env,
-) -> Parsed {
-    parse_with(None, compatibility, name, text, loader, env)
-}
-
-/// Parses a configuration, and reads its `auth_hmac` key files if `read_key_file` is given.
-pub(crate) fn parse_with(
-    read_key_file: Option<auth_hmac::ReadKeyFile>,
-    compatibility: Compatibility,
-    name: &str,
-    text: &[u8],
-    loader: &mut dyn Loader,
-    env: &Env,
-) -> Parsed {
+/// Parses the configuration `text`. Findings refer to it as `name`, `loader` supplies included files, and `env`
+/// describes the host.
+///
+/// Parsing never fails: valid blocks are returned in the configuration, and problems as findings. A block that contains
+/// an error is left out entirely; see [`super::model::LeftOut`].
+pub fn parse(name: &str, text: &[u8], loader: &mut dyn Loader, env: &Env) -> (Config, Vec<Diag>) {
     let mut findings = findings::Findings::default();
     let (sources, mut tree) = syntax::read(name, text, loader, env, &mut findings);
     tree.recover_from_missing_braces(&sources, &TOP, inner_block);
-    let (mut config, auth_hmac) =
-        top_level::config(&sources, &tree, read_key_file, compatibility, &mut findings);
+    let (mut config, auth_hmac) = top_level::config(&sources, &tree, env, &mut findings);
     env.host.iter().for_each(|host| auth_hmac.warn_exposed(&config.files, host, &mut findings));
     pass_order::advise(&config, env, &mut findings);
     let fallback_tool = if config.instances.is_empty() { Tool::Tcpcheck } else { Tool::Vrrpd };
     drop_invalid_blocks::leave_out(&mut config, &mut findings);
-    Parsed { config, findings: findings.finish(&sources, fallback_tool), compatibility, is_table: false }
+    (config, findings.finish(&sources, fallback_tool))
 }
 
 /// Returns the block that `key` opens within `outer`, or `None` if the keyword does not belong there.

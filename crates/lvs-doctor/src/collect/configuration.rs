@@ -10,6 +10,7 @@ use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::Server;
 use lvs_core::rule::NoNames;
 use lvs_core::runtime::config;
+use lvs_core::runtime::scripts::accounts::Accounts;
 use lvs_core::runtime::scripts::job::{ScriptError, ScriptPolicy};
 use lvs_core::runtime::scripts::security::ProgramError;
 use lvs_core::sys::resolver::System;
@@ -139,7 +140,7 @@ pub(super) fn unexecutable_script(config: &Config, finding: &ConfigFinding) -> O
         }
     }
     let command = commands.into_iter().find(|command| finding.is_at(config, command.argv.place))?;
-    match ScriptPolicy::new(&config.global).prepare(command) {
+    match ScriptPolicy::new(&config.global).prepare(command, &mut Accounts::default()) {
         Err(ScriptError::Program(ProgramError::NotExecutable(path))) => Some(path),
         _ => None,
     }
@@ -149,7 +150,7 @@ fn read(file: &str, daemons: &Daemons) -> Result<Parsed, Failure> {
     if Path::new(file).metadata().is_ok_and(|metadata| !metadata.is_file()) {
         return Err(Failure::new("configuration", format!("{file}: not a regular file")));
     }
-    config::load_as(daemons.deployment.compatibility(), file, Tool::Tcpcheck, None)
+    config::load(daemons.deployment.compatibility(), file, Tool::Tcpcheck, None)
         .map_err(|error| Failure::new("configuration", format!("{file}: {error}")))
 }
 

@@ -127,7 +127,7 @@ impl Site {
     }
 
     fn load(&mut self, file: String) -> Result<Config> {
-        let parsed = config::load_as(Deployment::detect().compatibility(), &file, Tool::Tcpcheck, None)
+        let parsed = config::load(Deployment::detect().compatibility(), &file, Tool::Tcpcheck, None)
             .with_context(|| file.clone())?;
         // The drop-in runs a file despite its errors, as keepalived does.
         let error = parsed.findings.iter().find(|finding| finding.severity == Severity::Error);

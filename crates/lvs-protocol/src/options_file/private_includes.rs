@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::io::ErrorKind;
 
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::{Config, Diag, IncludeError, Loader, MAX_FILE_BYTES};
 use lvs_core::runtime::config::{Disk, validate_text};
 use lvs_core::sys::file;
@@ -22,7 +23,7 @@ const DEFINED_ELSEWHERE: [&str; 6] = [
 pub(super) fn validate_readable_part(path: &str) -> Result<(Config, Vec<Diag>), IncludeError> {
     let mut loader = SkippingLoader::default();
     let text = loader.disk.try_read(path)?;
-    let (config, mut findings) = validate_text(path, &text, &mut loader);
+    let (config, mut findings) = validate_text(Compatibility::Native, path, &text, &mut loader);
     if loader.has_skipped {
         findings.retain(|finding| !DEFINED_ELSEWHERE.contains(&finding.code));
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Diag, Severity};
-use lvs_core::runtime::config::load_as;
+use lvs_core::runtime::config::load;
 use serde::{Deserialize, Serialize};
 
 use super::digest;
@@ -28,7 +28,7 @@ impl KnownFindings {
     /// Returns the new errors in a file. A start of the `keepalived` command tolerates them, but its reload fails.
     pub fn new_errors(&self, path: &str, tool: Tool) -> Vec<String> {
         // The caller has loaded the file, and has reported an unreadable one.
-        let Ok(parsed) = load_as(Compatibility::Keepalived, path, tool, None) else { return Vec::new() };
+        let Ok(parsed) = load(Compatibility::Keepalived, path, tool, None) else { return Vec::new() };
         let mut errors = Vec::new();
         for finding in &parsed.findings {
             let is_harmless = finding.code == "extra-brace" && parsed.config.outline.skipped.is_empty();

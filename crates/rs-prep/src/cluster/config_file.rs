@@ -19,7 +19,7 @@ pub(crate) fn read(path: &Path, report: impl FnMut(&Diag)) -> anyhow::Result<Con
     let name = path.display().to_string();
     // Skip the host checks: the interfaces and secrets that the file refers to exist on the directors, not here.
     let compatibility = Deployment::detect().compatibility();
-    let parsed = config::load_as(compatibility, &name, Tool::Tcpcheck, None);
+    let parsed = config::load(compatibility, &name, Tool::Tcpcheck, None);
     let (config, mut findings): (Config, Vec<Diag>) =
         parsed.map_err(|reason| UsageError(format!("{name}: {reason}")))?.into();
     BraceTolerance::from(compatibility).apply(&config, &mut findings);

@@ -19,7 +19,7 @@ use crate::config::{build_checks, via_vip};
 /// At startup, blocks and rules with errors are skipped as long as one valid virtual server remains. On reload, any error rejects
 /// the whole configuration.
 pub(crate) fn load(path: &str, at_start: bool, braces: &BraceTolerance) -> anyhow::Result<Parsed> {
-    let read = config::load_as(braces.compatibility(), path, Tool::Tcpcheck, Some(http::validate_regex));
+    let read = config::load(braces.compatibility(), path, Tool::Tcpcheck, Some(http::validate_regex));
     let mut parsed = read.map_err(|why| match no_director_hint(path) {
         Some(hint) if at_start => anyhow!("{path}: {why}\nhelp: {hint}"),
         _ => anyhow!("{path}: {why}"),

@@ -10,7 +10,7 @@ use lvs_protocol::tcpcheck::encode_response;
 
 /// Listens at `path`. Any user may query the daemon, but only root and the daemon's user may change its state.
 pub(crate) fn listen(path: &Path, compatibility: Compatibility) -> io::Result<Option<LineServer>> {
-    events::listen_as(compatibility, path).map_err(|e| {
+    events::listen(compatibility, path).map_err(|e| {
         let advice =
             if e.kind() == ErrorKind::AddrInUse { "; stop it, or give another --socket" } else { "" };
         io::Error::new(e.kind(), format!("{}: cannot create the control socket: {e}{advice}", path.display()))

@@ -65,7 +65,8 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
     let (rules, parsed) = load(args)?;
     print_warnings(&args.warnings(&parsed));
     let has_bad_rules = parsed.is_table && parsed.findings.iter().any(|d| d.severity == Severity::Error);
-    let (dump_files, (mut config, findings)) = (DumpFiles::of(&parsed), parsed.into());
+    let Parsed { mut config, findings, compatibility, .. } = parsed;
+    let dump_files = DumpFiles::of(&config.global, compatibility);
     if let Err(e) = config::enter_namespace_of(&config) {
         print_error("tcpcheck", e);
     }
@@ -157,7 +158,7 @@ fn watch(
 
     let missing = left_out(&config);
     print_warnings(&notices(&config, &args.options()));
-    events::init_process_as(args.compatibility(), "tcpcheck", log::LevelFilter::Info)
+    events::init_process(args.compatibility(), "tcpcheck", log::LevelFilter::Info)
         .map_err(anyhow::Error::msg)?;
     missing.iter().for_each(|line| log::error!("{line}"));
     apply_realtime_settings(&config.global);

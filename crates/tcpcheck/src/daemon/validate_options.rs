@@ -43,7 +43,7 @@ impl DaemonOptions for WatchArgs {
 
     fn validate_table(&self, path: &str) -> Option<(Config, Vec<Diag>)> {
         let texts = [(path.to_owned(), file::read(path).ok()?)].into();
-        let parsed = config::load_as(self.compatibility(), path, Tool::Tcpcheck, None).ok();
+        let parsed = config::load(self.compatibility(), path, Tool::Tcpcheck, None).ok();
         let mut parsed = parsed.filter(|parsed| parsed.is_table)?;
         // The warnings that the options add are among their own problems.
         let mut findings = parsed.findings.clone();
@@ -76,7 +76,7 @@ fn read_services(args: &WatchArgs) -> Result<Option<Parsed>, Problem> {
         if let Some(problem) = Problem::missing_config(args.config.as_ref(), "--rules") {
             return Err(problem);
         }
-        return Ok(config::load_as(args.compatibility(), &args.config, Tool::Tcpcheck, None).ok());
+        return Ok(config::load(args.compatibility(), &args.config, Tool::Tcpcheck, None).ok());
     };
     if is_forbidden(settings.file.as_ref()) {
         return Ok(None);

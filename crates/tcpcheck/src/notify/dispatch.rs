@@ -66,7 +66,7 @@ impl Notifications {
             self.scripts.retain_failures(|subject| subjects.contains(subject));
             let reader = |command: &Command| self.programs.job(command);
             let wanted = pipes(config).map(|fifo| (fifo.clone(), fifo.script.as_ref().and_then(reader)));
-            let failed = self.pipes.configure_with_accounts(wanted, &mut self.programs.accounts());
+            let failed = self.pipes.configure(wanted, &mut self.programs.accounts());
             failed.iter().for_each(|why| log::error!("cannot open a notification FIFO: {why}"));
         }
     }

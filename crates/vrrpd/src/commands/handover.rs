@@ -11,6 +11,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, ValueHint};
 use log::LevelFilter;
+use lvs_core::compatibility::Compatibility;
 use lvs_core::runtime::cli::ConfigId;
 use lvs_core::runtime::config::{DEFAULT_PATH, enter_namespace};
 use lvs_core::runtime::daemon::log as logger;
@@ -54,7 +55,7 @@ pub(super) fn run(args: HandoverArgs) -> ExitCode {
         print_error(&e);
     }
     // The handover works without a logger.
-    let _ = logger::init("vrrpd", LevelFilter::Warn);
+    let _ = logger::init(Compatibility::Native, "vrrpd", LevelFilter::Warn);
     let status = load_and_hand_over(args);
     log::logger().flush();
     status

@@ -4,9 +4,10 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use lvs_core::addr::Family;
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::model::{self, Broadcast, InitialState, Reference, Tracking, VrrpVersion};
 use lvs_core::conf::schema::Tool;
-use lvs_core::conf::{At, Config, Parsed};
+use lvs_core::conf::{At, Config};
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::rtnl::Address;
@@ -27,8 +28,7 @@ use crate::track::watch::TrackedBlocks;
 use crate::track::{Kind, priority};
 
 /// Extracts the settings that vrrpd uses from a parsed configuration.
-pub fn from_keepalived_conf(parsed: &Parsed) -> DaemonConfig {
-    let (config, compatibility) = (&parsed.config, parsed.compatibility);
+pub fn from_keepalived_conf(config: &Config, compatibility: Compatibility) -> DaemonConfig {
     let (global, gateways) = (&config.global, Gateways::of(config));
 
     DaemonConfig {

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result, anyhow, bail};
 use lvs_core::addr::{Family, Mac};
+use lvs_core::conf::Parsed;
 use lvs_core::conf::model::{Instance, LeftOut};
 use lvs_core::conf::schema::{TOP, Tool};
 use lvs_core::conf::{Config, Diag, Severity, avoid_vmac_names};
@@ -52,12 +53,10 @@ impl ConfigFile {
     fn load(&self) -> Result<(DaemonConfig, Vec<Diag>, Vec<LeftOut>)> {
         let path = self.path.to_str().context("the file's name is not UTF-8")?;
         let compatibility = self.braces.compatibility();
-        let mut parsed =
-            conf::load_as(compatibility, path, Tool::Vrrpd, None).map_err(|e| anyhow!("{path}: {e}"))?;
-        let dump_files = DumpFiles::of(&parsed);
-        let mut findings = std::mem::take(&mut parsed.findings);
-        let config = &mut parsed.config;
-        self.braces.apply(config, &mut findings);
+        let Parsed { mut config, mut findings, .. } =
+            conf::load(compatibility, path, Tool::Vrrpd, None).map_err(|e| anyhow!("{path}: {e}"))?;
+        let dump_files = DumpFiles::of(&config.global, compatibility);
+        self.braces.apply(&config, &mut findings);
         // At startup, invalid blocks and lines are skipped as long as one valid instance remains, or, in a file
         // without instances, one static entry.
         let statics = config.static_addresses.len() + config.static_routes.len() + config.static_rules.len();
@@ -68,19 +67,19 @@ impl ConfigFile {
             let lines: Vec<String> = ours.map(ToString::to_string).collect();
             bail!("{}", lines.join("\n"));
         }
-        avoid_foreign_interfaces(config);
-        let daemon_config = config::from_keepalived_conf(&parsed);
+        avoid_foreign_interfaces(&mut config);
+        let daemon_config = config::from_keepalived_conf(&config, compatibility);
         if daemon_config.instances.is_empty()
             && daemon_config.sync_daemon.is_none()
             && daemon_config.static_config == StaticConfig::default()
         {
             bail!(NothingToDo(path.to_owned()));
         }
-        for line in script_warnings::startup_warnings_as(compatibility, &parsed.config, Tool::Vrrpd) {
+        for line in script_warnings::startup_warnings_as(compatibility, &config, Tool::Vrrpd) {
             log::warn!("{line}");
         }
         let ours = |l: &LeftOut| TOP.find(l.block).is_some_and(|k| k.status.is_used_by(Tool::Vrrpd));
-        let left_out = parsed.config.left_out.iter().filter(|l| ours(l)).cloned().collect();
+        let left_out = config.left_out.iter().filter(|l| ours(l)).cloned().collect();
         Ok((DaemonConfig { dump_files, ..daemon_config }, findings, left_out))
     }
 }

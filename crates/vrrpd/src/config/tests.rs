@@ -1,6 +1,7 @@
 use std::time::Duration;
 
-use lvs_core::conf::{Env, NoFiles, parse_with_auth};
+use lvs_core::compatibility::Compatibility;
+use lvs_core::conf::{Env, NoFiles, parse};
 
 use super::*;
 use crate::protocol::packet::{Auth, Version};
@@ -25,9 +26,9 @@ fn spec(lines: &str) -> Spec {
     let text = format!(
         "vrrp_instance V {{\ninterface eth0\nvirtual_router_id 51\npriority 100\nversion 3\n{lines}\n}}\n"
     );
-    let parsed = parse_with_auth("t.conf", text.as_bytes(), &mut NoFiles, &Env::default());
-    assert!(parsed.findings.is_empty(), "{:?}", parsed.findings);
-    from_keepalived_conf(&parsed).instances.remove(0)
+    let (config, findings) = parse("t.conf", text.as_bytes(), &mut NoFiles, &Env::default());
+    assert!(findings.is_empty(), "{findings:?}");
+    from_keepalived_conf(&config, Compatibility::Native).instances.remove(0)
 }
 
 const ADDRESSES: &str = "virtual_ipaddress {\n10.0.0.9\n10.0.1.9 dev eth1\n10.0.1.8 dev eth1\n10.0.1.7 dev eth1 use_vmac\n\

@@ -158,7 +158,7 @@ fn lock_run_dir(
     compatibility: Compatibility,
 ) -> Result<(Option<LineServer>, StateFile, SavedState), StartError> {
     let run_dir = RunDir::take(run_dir::shared(), name).map_err(|e| StartError::run_dir(name, &e))?;
-    let control = events::listen_as(compatibility, &run_dir.socket)
+    let control = events::listen(compatibility, &run_dir.socket)
         .map_err(|e| StartError::io("open the control socket", &e))?;
     let (state_file, saved) = StateFile::open(run_dir);
     Ok((control, state_file, saved))

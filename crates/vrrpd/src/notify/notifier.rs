@@ -92,8 +92,7 @@ impl Notifier {
         self.mailer.configure(&scripts.global);
         self.pipes.set_compatibility(scripts.programs.compatibility);
         let pipes = pipes(&scripts.global).map(|fifo| (fifo.clone(), reader(fifo, scripts)));
-        for why in self.pipes.configure_with_accounts(pipes, &mut scripts.programs.accounts(&scripts.global))
-        {
+        for why in self.pipes.configure(pipes, &mut scripts.programs.accounts(&scripts.global)) {
             log::error!("cannot write state changes to a notify FIFO: {why}");
         }
     }

@@ -12,7 +12,7 @@ use super::Fields;
 
 /// Returns the virtual routers of a configuration by name.
 pub(super) fn routers(parsed: &Parsed) -> BTreeMap<String, Fields> {
-    let setup = from_keepalived_conf(parsed);
+    let setup = from_keepalived_conf(&parsed.config, parsed.compatibility);
     let pairs = parsed.config.instances.iter().zip(&setup.instances);
     pairs.map(|(instance, spec)| (spec.name.clone(), fields(instance, spec))).collect()
 }

@@ -4,7 +4,9 @@ use std::fmt::Write as _;
 use std::fs;
 
 use lab::rng::Rng;
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::model::{Command, Instance};
+use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::config::load;
 
 use super::dump;
@@ -55,7 +57,7 @@ fn quoting_matches_keepalived() {
     let temp = tempfile::tempdir().unwrap();
     let path = temp.path().join("keepalived.conf");
     fs::write(&path, file).unwrap();
-    let (config, _) = load(&path.to_string_lossy()).unwrap();
+    let config = load(Compatibility::Native, &path.to_string_lossy(), Tool::Tcpcheck, None).unwrap().config;
     let dumped = dump(&path, &["eth0".to_owned()].into()).unwrap();
     let theirs: Vec<&str> = dumped.split(" VRRP Instance = V").skip(1).collect();
     assert_eq!((config.instances.len(), theirs.len()), (ROUTERS, ROUTERS), "{dumped}");

@@ -9,10 +9,9 @@ use super::keyword_lookup::Known;
 use super::values::{name, names};
 use super::virtual_server::block::read as read_virtual_server;
 use super::virtual_server::group;
-use super::vrrp_instance::auth_hmac::{AuthHmacReader, ReadKeyFile};
+use super::vrrp_instance::auth_hmac::AuthHmacReader;
 use super::vrrp_instance::block::read as read_instance;
 use super::{global_defs, routes_and_rules, tracked_items};
-use crate::compatibility::Compatibility;
 use crate::conf::findings::Findings;
 use crate::conf::model::{
     Config, DEFAULT_STATIC_INTERFACE, Garp, GarpGroup, Global, LeftOut, Notify, Outline, Route, Rule, Ssl,
@@ -26,25 +25,24 @@ use crate::conf::schema::{TOP, block_names};
 use crate::conf::syntax::{Sources, Stmt, Tree};
 use crate::conf::validate::drop_invalid_blocks::{self, service_of};
 use crate::conf::validate::pass_order;
-use crate::conf::{At, Place};
+use crate::conf::{At, Env, Place};
 
 /// Builds the configuration from a syntax tree.
 pub(in crate::conf) fn config(
     sources: &Sources<'_>,
     tree: &Tree,
-    read_key_file: Option<ReadKeyFile>,
-    compatibility: Compatibility,
+    env: &Env,
     findings: &mut Findings,
 ) -> (Config, AuthHmacReader) {
     let mut cx = Context {
         findings,
-        compatibility,
+        compatibility: env.compatibility,
         global: Global::default(),
         preferences: [routes_and_rules::FIRST_RULE_PREFERENCE; 2],
         grouped: HashSet::new(),
         auth_hmac: AuthHmacReader::default(),
     };
-    cx.auth_hmac.read_key_file = read_key_file;
+    cx.auth_hmac.read_key_file = env.read_key_file;
 
     let (mut statements, outline) = outline(&mut cx, tree.top(sources));
     if outline.known == 0 && cx.findings.errors() == 0 {
@@ -84,7 +82,7 @@ pub(in crate::conf) fn config(
     }
 
     config.global = std::mem::take(&mut cx.global);
-    pass_order::resolve(cx.findings, &mut config, compatibility);
+    pass_order::resolve(cx.findings, &mut config, env.compatibility);
     cx.findings.set_block(None);
     (config, cx.auth_hmac)
 }

@@ -103,8 +103,8 @@ fn ignored_peer_network_and_waiting_owner_are_named() {
         ("virtual_ipaddress {\n10.0.0.1/29 peer 10.0.0.8\n}", "no-effect"),
         ("state BACKUP\npriority 255", "ambiguous"),
     ] {
-        let keepalived = Compatibility::Keepalived;
-        let parsed = parse_as(keepalived, "f", router(lines).as_bytes(), &mut NoFiles, &Env::default());
-        assert!(parsed.findings.iter().any(|d| d.code == code), "{:?}", parsed.findings);
+        let keepalived = Env { compatibility: Compatibility::Keepalived, ..Env::default() };
+        let (_, findings) = parse("f", router(lines).as_bytes(), &mut NoFiles, &keepalived);
+        assert!(findings.iter().any(|d| d.code == code), "{findings:?}");
     }
 }

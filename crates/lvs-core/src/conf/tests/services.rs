@@ -225,15 +225,14 @@ fn group_address_with_its_own_virtual_server_is_reported() {
 
 #[test]
 fn the_keepalived_command_ignores_nb_get_retry_but_no_tracker() {
-    use crate::conf::{Env, NoFiles, parse_with};
     let text = "vrrp_script above {\nscript /bin/false\n}\n\
                 vrrp_instance V {\ninterface e\nvirtual_router_id 5\ntrack_script {\nabove weight\nbelow\n}\n}\n\
                 vrrp_script below {\nscript /bin/false\n}\n\
                 virtual_server 10.0.0.1 80 {\nreal_server 10.0.0.2 80 {\n\
                 TCP_CHECK {\nnb_get_retry 9\n}\nHTTP_GET {\nurl {\npath /\n}\nnb_get_retry 9\n}\n}\n}\n";
     let read = |compatibility| {
-        let config =
-            parse_with(None, compatibility, "f", text.as_bytes(), &mut NoFiles, &Env::default()).config;
+        let env = Env { compatibility, ..Env::default() };
+        let (config, _) = parse("f", text.as_bytes(), &mut NoFiles, &env);
         let checks = &config.virtual_servers[0].real_servers[0].checks;
         (config.instances[0].track.scripts.len(), *checks[0].retry, *checks[1].retry)
     };
@@ -244,9 +243,8 @@ fn the_keepalived_command_ignores_nb_get_retry_but_no_tracker() {
 fn keepalived_dialect_gives_a_peer_no_subnet() {
     let text = "vrrp_instance V {\ninterface e\nvirtual_router_id 1\nvirtual_ipaddress {\n\
                 10.0.0.1/24 peer 10.1.0.1\n10.0.0.2/24 peer 10.2.0.1/24\n}\n}\n";
-    let config =
-        parse_with(None, Compatibility::Keepalived, "f", text.as_bytes(), &mut NoFiles, &Env::default())
-            .config;
+    let env = Env { compatibility: Compatibility::Keepalived, ..Env::default() };
+    let (config, _) = parse("f", text.as_bytes(), &mut NoFiles, &env);
     let read: Vec<_> =
         config.instances[0].addresses.iter().map(|vip| (vip.prefix.len, vip.peer.is_some())).collect();
     assert_eq!(read, [(32, true), (24, false)]);

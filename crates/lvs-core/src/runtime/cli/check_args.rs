@@ -9,7 +9,7 @@ use super::ConfigId;
 use crate::conf::RegexValidator;
 use crate::conf::findings::report::Format;
 use crate::conf::schema::Tool;
-use crate::runtime::config::{DEFAULT_PATH, enter_namespace, run_check_accepting};
+use crate::runtime::config::{DEFAULT_PATH, enter_namespace, run_check};
 use crate::sys::process::deployment::Deployment;
 
 /// Validate a configuration; exit with 2 on errors, with 1 on warnings under --strict, otherwise with 0
@@ -72,7 +72,7 @@ impl CheckArgs {
             let _ = enter_namespace(file);
         }
         let (format, strict) = (self.report.format(), self.report.accepted_if_strict());
-        run_check_accepting(Deployment::detect().compatibility(), Some(tool), file, format, strict, regex)
+        run_check(Deployment::detect().compatibility(), tool, file, format, strict, regex)
     }
 }
 

@@ -30,8 +30,7 @@ pub fn env() -> Env {
     let id = ID.get().cloned().unwrap_or_else(|| name.to_owned());
     Env {
         id,
-        host: None,
-        regex: None,
         seed: clock::now().as_nanos() ^ u64::from(std::process::id()).rotate_left(40),
+        ..Env::default()
     }
 }

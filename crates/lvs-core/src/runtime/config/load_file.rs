@@ -4,11 +4,11 @@ use std::io;
 use std::path::Path;
 
 use super::disk::{Disk, read_up_to};
-use super::hmac_key_files::read_key_file;
+use super::hmac_key_files;
 use super::host_id::env;
 use crate::compatibility::Compatibility;
 use crate::conf::schema::Tool;
-use crate::conf::{self, Config, Diag, Env, MAX_FILE_BYTES, Parsed, RegexValidator};
+use crate::conf::{self, Env, MAX_FILE_BYTES, Parsed, RegexValidator};
 use crate::sys::resolver::Lookups;
 use crate::table_file::as_config;
 use crate::text::lossy;
@@ -26,15 +26,7 @@ pub(super) const INCLUDE: &str = "include";
 ///
 /// # Errors
 /// Fails when the file itself cannot be read; the reason is a clause such as `no such file`.
-pub fn load_parsed(path: &str, tool: Tool, regex: Option<RegexValidator>) -> io::Result<Parsed> {
-    load_as(Compatibility::Native, path, tool, regex)
-}
-
-/// Like [`load_parsed`], for daemons that run with `compatibility`.
-///
-/// # Errors
-/// As [`load_parsed`].
-pub fn load_as(
+pub fn load(
     compatibility: Compatibility,
     path: &str,
     tool: Tool,
@@ -46,24 +38,10 @@ pub fn load_as(
             return Ok(parsed);
         }
     }
-    let keys = if tool == Tool::Vrrpd { Some(read_key_file as _) } else { None };
-    Ok(conf::parse_with(keys, compatibility, path, &text, &mut Disk::default(), &Env { regex, ..env() }))
-}
-
-/// Like [`load_parsed`], for callers that need only the [`Config`] and the findings.
-///
-/// # Errors
-/// As [`load_parsed`].
-pub fn load(path: &str) -> Result<(Config, Vec<Diag>), String> {
-    load_with_regex(path, None)
-}
-
-/// Like [`load`], and validates each `regex` value with the given function.
-///
-/// # Errors
-/// As [`load`].
-pub fn load_with_regex(path: &str, regex: Option<RegexValidator>) -> Result<(Config, Vec<Diag>), String> {
-    load_parsed(path, Tool::Tcpcheck, regex).map(Into::into).map_err(|e| e.to_string())
+    let read_key_file = if tool == Tool::Vrrpd { Some(hmac_key_files::read_key_file as _) } else { None };
+    let env = Env { regex, compatibility, read_key_file, ..env() };
+    let (config, findings) = conf::parse(path, &text, &mut Disk::default(), &env);
+    Ok(Parsed { config, findings, compatibility, is_table: false })
 }
 
 pub(super) fn mentions(text: &[u8], words: &[&str]) -> bool {

@@ -10,15 +10,12 @@ mod namespace;
 pub mod table_facts;
 mod validate_on_host;
 
-pub(crate) use check_command::run_check_accepting;
-pub use check_command::{check, run_check, run_check_for, run_check_with_regex};
+pub(crate) use check_command::run_check;
 pub use disk::{Disk, read, text};
 pub use host_id::{env, host_name, set_config_id};
-pub use load_file::{DEFAULT_PATH, load, load_as, load_parsed, load_with_regex};
+pub use load_file::{DEFAULT_PATH, load};
 pub use namespace::{enter_namespace, enter_namespace_of};
-pub use validate_on_host::{
-    addresses, load_and_validate, load_and_validate_as, validate_text, validate_text_as,
-};
+pub use validate_on_host::{addresses, load_and_validate, validate_text};
 
 #[cfg(test)]
 mod tests;

@@ -4,6 +4,8 @@ use std::path::Path;
 
 use super::disk::read_up_to;
 use super::load_file::{INCLUDE, load, mentions};
+use crate::compatibility::Compatibility;
+use crate::conf::schema::Tool;
 use crate::conf::{Config, MAX_FILE_BYTES};
 use crate::sys::netns;
 
@@ -17,7 +19,8 @@ pub fn enter_namespace(path: &str) -> Result<(), String> {
     if !mentions(&text, &["net_namespace", INCLUDE]) {
         return Ok(());
     }
-    load(path).map_or(Ok(()), |(config, _)| enter_namespace_of(&config))
+    load(Compatibility::Native, path, Tool::Tcpcheck, None)
+        .map_or(Ok(()), |parsed| enter_namespace_of(&parsed.config))
 }
 
 /// Like [`enter_namespace`], for a configuration that is already loaded.

@@ -3,7 +3,9 @@ use std::os::unix::fs::PermissionsExt;
 
 use super::disk::path_to_string;
 use super::*;
+use crate::compatibility::Compatibility;
 use crate::conf::schema::Tool;
+use crate::conf::{Config, Diag};
 use crate::conf::{Loader, MAX_FILE_BYTES};
 
 struct ConfigDir(tempfile::TempDir);
@@ -22,6 +24,10 @@ impl ConfigDir {
     }
 }
 
+fn load_natively(path: &str) -> Result<(Config, Vec<Diag>), String> {
+    load(Compatibility::Native, path, Tool::Tcpcheck, None).map(Into::into).map_err(|e| e.to_string())
+}
+
 #[test]
 fn include_patterns_are_relative_to_the_including_file() {
     let dir = ConfigDir::new();
@@ -32,7 +38,7 @@ fn include_patterns_are_relative_to_the_including_file() {
         dir.write(&format!("conf.d/{file}.conf"), &text);
     }
     dir.write("conf.d/vips", "virtual_ipaddress {\n 10.0.0.1\n nonsense\n}\n");
-    let (config, findings) = load(&main).unwrap();
+    let (config, findings) = load_natively(&main).unwrap();
     let names: Vec<&str> = config.instances.iter().map(|i| i.name.as_str()).collect();
     assert_eq!(names, ["a1", "b1"]);
     let bad = findings.iter().find(|d| d.code == "bad-address").unwrap();
@@ -51,13 +57,13 @@ fn include_patterns_are_relative_to_the_including_file() {
 fn include_cycle_is_an_error() {
     let dir = ConfigDir::new();
     let main = dir.write("main.conf", "include main.conf\n");
-    let (_, findings) = load(&main).unwrap();
+    let (_, findings) = load_natively(&main).unwrap();
     assert_eq!(findings.iter().map(|d| d.code).collect::<Vec<_>>(), ["include-cycle"]);
 }
 
 #[test]
 fn missing_file_has_a_plain_error() {
-    assert_eq!(load("/nowhere/keepalived.conf").unwrap_err(), "no such file");
+    assert_eq!(load_natively("/nowhere/keepalived.conf").unwrap_err(), "no such file");
 }
 
 #[test]
@@ -71,14 +77,14 @@ fn missing_or_unsafe_program_is_reported() {
     };
     let codes = |program: &str| {
         let path = dir.write("main.conf", &service(program));
-        let (_, findings) = load_and_validate(&path, None).unwrap();
+        let (_, findings) = load_and_validate(Compatibility::Native, &path, None).unwrap();
         findings.iter().map(|d| d.code).collect::<Vec<_>>()
     };
     assert_eq!(codes(&executable), [""; 0]);
     assert_eq!(codes("/nowhere/here"), ["no-program"]);
     let path =
         dir.write("main.conf", &service(&executable).replace("MISC", "notify_down /nowhere/there\nMISC"));
-    let (_, findings) = load_and_validate(&path, None).unwrap();
+    let (_, findings) = load_and_validate(Compatibility::Native, &path, None).unwrap();
     let reported: Vec<_> =
         findings.iter().filter(|d| d.message.contains("this notify script will not run")).collect();
     assert_eq!(reported.len(), 1, "{findings:?}");
@@ -90,7 +96,7 @@ fn missing_or_unsafe_program_is_reported() {
         "virtual_server 10.0.0.1 80 {{\nquorum_up {world_writable}\nreal_server 10.0.0.2 80 {{\n}}\n}}\n"
     );
     let path = dir.write("main.conf", &format!("{secure}{text}"));
-    let (_, findings) = load_and_validate(&path, None).unwrap();
+    let (_, findings) = load_and_validate(Compatibility::Native, &path, None).unwrap();
     assert!(findings.iter().any(|d| d.code == "no-program" && d.line() == 6), "{findings:?}");
 }
 
@@ -100,7 +106,8 @@ fn help_for_shell_syntax_suggests_a_shell() {
     let check = "MISC_CHECK {\nmisc_path \"[[ -e /up ]]\"\n}";
     let text =
         format!("virtual_server 10.0.0.1 80 {{\nprotocol TCP\nreal_server 10.0.0.2 80 {{\n{check}\n}}\n}}\n");
-    let (_, findings) = load_and_validate(&dir.write("main.conf", &text), None).unwrap();
+    let (_, findings) =
+        load_and_validate(Compatibility::Native, &dir.write("main.conf", &text), None).unwrap();
     let mut help = findings.iter().filter_map(|finding| finding.help.as_ref());
     assert!(help.any(|help| help.contains("/bin/bash -c")), "{findings:?}");
 }
@@ -110,7 +117,8 @@ fn missing_vrrp_notify_script_is_reported() {
     let dir = ConfigDir::new();
     let router = "interface lo\nvirtual_router_id 5\npriority 9\nvirtual_ipaddress {\n10.0.0.1\n}";
     let text = format!("vrrp_instance V {{\n{router}\nnotify_master /nowhere/there\n}}\n");
-    let (_, findings) = load_and_validate(&dir.write("main.conf", &text), None).unwrap();
+    let (_, findings) =
+        load_and_validate(Compatibility::Native, &dir.write("main.conf", &text), None).unwrap();
     let reported: Vec<_> = findings.iter().map(|d| (d.code, d.line())).collect();
     assert_eq!(reported, [("no-program", 8)], "{findings:?}");
 }
@@ -125,7 +133,8 @@ fn include_past_a_limit_stops_every_tool() {
     let endless_search = format!("conf.d/{}x", "*/".repeat(12));
     for pattern in ["huge".to_owned(), "{a,b}".repeat(40), "{a}".repeat(100_000), endless_search] {
         let (_, findings) =
-            load(&dir.write("main.conf", &format!("global_defs {{\n}}\ninclude {pattern}\n"))).unwrap();
+            load_natively(&dir.write("main.conf", &format!("global_defs {{\n}}\ninclude {pattern}\n")))
+                .unwrap();
         assert_eq!(findings.iter().map(|d| d.code).collect::<Vec<_>>(), ["too-large"]);
         assert!(findings[0].stops(Tool::Vrrpd, true));
     }
@@ -139,7 +148,8 @@ fn unreadable_include_stops_a_reload_but_not_a_start() {
         [("loop", true), ("loop/*.conf", true), ("absent", false), ("absent/*", false)]
     {
         let (_, findings) =
-            load(&dir.write("main.conf", &format!("global_defs {{\n}}\ninclude {pattern}\n"))).unwrap();
+            load_natively(&dir.write("main.conf", &format!("global_defs {{\n}}\ninclude {pattern}\n")))
+                .unwrap();
         assert_eq!(findings.iter().map(|d| d.code).collect::<Vec<_>>(), ["include-missing"]);
         for tool in [Tool::Vrrpd, Tool::Tcpcheck, Tool::Ipvsctl] {
             assert_eq!(findings[0].stops(tool, false), stops_reload, "{pattern}");

@@ -29,19 +29,11 @@ use crate::table_findings::{Located, warnings};
 /// The prefixes of the keywords that name a program.
 const PROGRAM_KEYWORDS: [&str; 4] = ["misc_path", "notify", "quorum_", "script"];
 
-/// Like [`load_with_regex`](super::load_with_regex), and also validates the configuration against this host's interfaces, programs and firewall.
+/// Loads a file, and validates it against this host's interfaces, programs and firewall.
 ///
 /// # Errors
 /// As [`load`](super::load).
-pub fn load_and_validate(path: &str, regex: Option<RegexValidator>) -> Result<(Config, Vec<Diag>), String> {
-    load_and_validate_as(Compatibility::Native, path, regex)
-}
-
-/// Like [`load_and_validate`], for daemons that run with `compatibility`.
-///
-/// # Errors
-/// As [`load`](super::load).
-pub fn load_and_validate_as(
+pub fn load_and_validate(
     compatibility: Compatibility,
     path: &str,
     regex: Option<RegexValidator>,
@@ -66,12 +58,7 @@ pub(super) fn validate_with_table(
 }
 
 /// Parses `text` and validates it against this host. Included files are read through `loader`.
-pub fn validate_text(name: &str, text: &[u8], loader: &mut dyn Loader) -> (Config, Vec<Diag>) {
-    validate_text_as(Compatibility::Native, name, text, loader)
-}
-
-/// Like [`validate_text`], for daemons that run with `compatibility`.
-pub fn validate_text_as(
+pub fn validate_text(
     compatibility: Compatibility,
     name: &str,
     text: &[u8],
@@ -96,7 +83,7 @@ fn validate(
     let interfaces = interfaces();
     let mut dropped_vrrp = Vec::new();
     if mentions(text, &[INCLUDE, "vrrp_instance"]) || mentions(text, &PROGRAM_KEYWORDS) {
-        let config = conf::parse_as(compatibility, name, text, &mut disk, &env()).config;
+        let (config, _) = conf::parse(name, text, &mut disk, &Env { compatibility, ..env() });
         refused = rejected_programs(&config, compatibility);
         dropped_vrrp = firewall::dropped_advertisements(&config, &interfaces);
     }
@@ -105,15 +92,14 @@ fn validate(
     let backup_only = sysctl::read(&Key::path("net/ipv4/vs/backup_only"));
     let backup_only = matches!(backup_only, Ok(Some(value)) if value != 0);
     let host = Host { interfaces, exposed, refused, addresses: addresses(), backup_only, dropped_vrrp };
-    let (config, mut findings) = conf::parse_with(
-        Some(hmac_key_files::read_key_file),
+    let env = Env {
+        host: Some(host),
+        regex,
         compatibility,
-        name,
-        text,
-        loader,
-        &Env { host: Some(host), regex, ..env() },
-    )
-    .into();
+        read_key_file: Some(hmac_key_files::read_key_file),
+        ..env()
+    };
+    let (config, mut findings) = conf::parse(name, text, loader, &env);
     let source =
         |file: &str| if file == name { text.to_vec() } else { loader.read(file).unwrap_or_default() };
     findings.extend(script_warnings::findings(&config, compatibility, source));
@@ -129,9 +115,7 @@ fn rejected_programs(config: &Config, compatibility: Compatibility) -> BTreeMap<
     let each: BTreeMap<String, &Command> = all.map(|c| (c.program_and_user(), c)).collect();
     let mut accounts = Accounts::default();
     each.into_iter()
-        .filter_map(|(program, c)| {
-            Some((program, scripts.prepare_with_accounts(c, &mut accounts).err()?.to_string()))
-        })
+        .filter_map(|(program, c)| Some((program, scripts.prepare(c, &mut accounts).err()?.to_string())))
         .collect()
 }
 

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use caps::{CapSet, Capability};
 
 use crate::compatibility::Compatibility;
-use crate::conf::{At, Parsed};
+use crate::conf::At;
+use crate::conf::model::Global;
 use crate::sys::clock;
 use crate::sys::file::{self, Open};
 use crate::sys::signals::ReceivedSignal;
@@ -38,12 +39,11 @@ pub struct DumpFiles {
 
 impl DumpFiles {
     /// Reads `state_file_location` and its relatives.
-    pub fn of(Parsed { config, compatibility, .. }: &Parsed) -> Self {
-        let global = &config.global;
+    pub fn of(global: &Global, compatibility: Compatibility) -> Self {
         let text = |setting: &Option<At<String>>| setting.as_ref().map(|text| text.value.clone());
         let names = [&global.net_namespace, &global.instance].into_iter().filter_map(text);
         Self {
-            compatibility: *compatibility,
+            compatibility,
             state: text(&global.state_file_location),
             stats: text(&global.stats_file_location),
             json: text(&global.json_file_location),
@@ -123,11 +123,12 @@ mod tests {
     use std::os::unix::fs::{MetadataExt, symlink};
 
     use super::*;
-    use crate::conf::{Env, NoFiles, parse_with_auth};
+    use crate::conf::{Env, NoFiles, parse};
 
     fn paths(top_level: &str, global_defs: &str) -> String {
         let text = format!("{top_level}\nglobal_defs {{\n{global_defs}\n}}\n");
-        let files = DumpFiles::of(&parse_with_auth("f", text.as_bytes(), &mut NoFiles, &Env::default()));
+        let (config, _) = parse("f", text.as_bytes(), &mut NoFiles, &Env::default());
+        let files = DumpFiles::of(&config.global, Compatibility::Native);
         [Dump::Data, Dump::CheckData, Dump::Stats, Dump::Json]
             .map(|dump| files.path(dump).display().to_string())
             .join(" ")

@@ -66,15 +66,7 @@ pub struct DaemonRuntime<C> {
 ///
 /// # Errors
 /// Returns a message that names the step that failed.
-pub fn init_process(tool: &'static str, level: LevelFilter) -> Result<(), String> {
-    init_process_as(Compatibility::Native, tool, level)
-}
-
-/// Like [`init_process`], for a daemon that runs with `compatibility`.
-///
-/// # Errors
-/// As [`init_process`].
-pub fn init_process_as(
+pub fn init_process(
     compatibility: Compatibility,
     tool: &'static str,
     level: LevelFilter,
@@ -82,7 +74,7 @@ pub fn init_process_as(
     memory::shrink_heaps_eagerly();
     privileged_launcher::init().map_err(|e| format!("cannot start the script launcher: {e}"))?;
     let confined = capabilities::confine();
-    crate::runtime::daemon::log::init_as(compatibility, tool, level)
+    crate::runtime::daemon::log::init(compatibility, tool, level)
         .map_err(|e| format!("cannot start the log: {e}"))?;
     if let Err(e) = confined {
         log::warn!("cannot drop capabilities ({e}): keeping them; does SELinux or seccomp deny capset?");
@@ -92,18 +84,12 @@ pub fn init_process_as(
 
 /// Creates a control socket at `path` that every user can connect to.
 ///
-/// # Errors
-/// As [`LineServer::listen`].
-pub fn listen(path: &Path) -> io::Result<LineServer> {
-    LineServer::listen(path, 0o666, MAX_CLIENTS)
-}
-
-/// Like [`listen`], but a daemon under the `keepalived` command runs without the socket if it may not create one.
+/// A daemon under the `keepalived` command runs without the socket if it may not create one.
 ///
 /// # Errors
 /// As [`LineServer::listen`].
-pub fn listen_as(compatibility: Compatibility, path: &Path) -> io::Result<Option<LineServer>> {
-    match listen(path) {
+pub fn listen(compatibility: Compatibility, path: &Path) -> io::Result<Option<LineServer>> {
+    match LineServer::listen(path, 0o666, MAX_CLIENTS) {
         Err(e) if e.kind() == io::ErrorKind::PermissionDenied && !compatibility.requires_control_socket() => {
             log::warn!(
                 "{}: {e}: running without a control socket, so 'status' will not work",

@@ -55,15 +55,7 @@ struct Logger {
 ///
 /// # Errors
 /// When the writing thread cannot be started, or a logger is installed already.
-pub fn init(tool: &'static str, level: LevelFilter) -> io::Result<()> {
-    init_as(Compatibility::Native, tool, level)
-}
-
-pub(super) fn init_as(
-    compatibility: Compatibility,
-    tool: &'static str,
-    level: LevelFilter,
-) -> io::Result<()> {
+pub fn init(compatibility: Compatibility, tool: &'static str, level: LevelFilter) -> io::Result<()> {
     let logger = Logger { compatibility, ..Logger::start(tool, level, style_of_stderr(), io::stderr())? };
     log::set_boxed_logger(Box::new(logger)).map_err(io::Error::other)?;
     log::set_max_level(level);

@@ -25,23 +25,11 @@ pub struct Pipe {
 }
 
 impl Pipe {
-    /// Opens the pipe. A missing pipe is created with the configured owner and mode 0600.
+    /// Opens the pipe. A missing pipe is created with the configured owner.
     ///
     /// # Errors
     /// The owner does not exist, the path is not a named pipe, or a system call fails.
-    pub fn open(fifo: &Fifo) -> Result<Self, String> {
-        Self::open_with_accounts(fifo, &mut Accounts::default())
-    }
-
-    /// Like [`Pipe::open`], with a shared cache of user lookups.
-    ///
-    /// # Errors
-    /// As [`Pipe::open`].
-    pub fn open_with_accounts(fifo: &Fifo, accounts: &mut Accounts) -> Result<Self, String> {
-        Self::open_as(Compatibility::Native, fifo, accounts)
-    }
-
-    pub(super) fn open_as(
+    pub(super) fn open(
         compatibility: Compatibility,
         fifo: &Fifo,
         accounts: &mut Accounts,
@@ -125,7 +113,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (mut f, mut accounts) = (fifo(&dir), Accounts::default());
         f.user = Some(At::assumed(Uid::effective().to_string()));
-        let mut pipe = Pipe::open_with_accounts(&f, &mut accounts).unwrap();
+        let mut pipe = Pipe::open(Compatibility::Native, &f, &mut accounts).unwrap();
         assert_ne!(accounts, Accounts::default(), "the owner is cached");
         let line = "x".repeat(1023) + "\n";
         let first_lost = (0..1000).filter(|_| pipe.write(&line)).count();
@@ -137,7 +125,7 @@ mod tests {
         assert!(n > 0 && n % 1024 == 0, "whole lines only: {n}");
         assert!(!pipe.write(&line), "there is room again");
         drop((pipe, reader));
-        let mut again = Pipe::open(&f).unwrap();
+        let mut again = Pipe::open(Compatibility::Native, &f, &mut Accounts::default()).unwrap();
         assert!(!again.write(&line), "a new writer can use the existing FIFO");
     }
 
@@ -146,7 +134,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let f = fifo(&dir);
         std::fs::write(f.path.as_str(), "mine").unwrap();
-        let error = Pipe::open(&f).unwrap_err();
+        let error = Pipe::open(Compatibility::Native, &f, &mut Accounts::default()).unwrap_err();
         assert!(error.contains("is not a named pipe; try: rm "), "{error}");
         assert_eq!(std::fs::read_to_string(f.path.as_str()).unwrap(), "mine");
     }

@@ -47,12 +47,7 @@ impl NotifyPipes {
 
     /// Opens the given pipes, starts their readers and closes all other pipes. A reader gets the pipe's path as its
     /// last argument. Returns an error message for each pipe that cannot be opened.
-    pub fn configure(&mut self, wanted: impl IntoIterator<Item = (Fifo, Option<Job>)>) -> Vec<String> {
-        self.configure_with_accounts(wanted, &mut Accounts::default())
-    }
-
-    /// Like [`Self::configure`], with a shared cache of user lookups.
-    pub fn configure_with_accounts(
+    pub fn configure(
         &mut self,
         wanted: impl IntoIterator<Item = (Fifo, Option<Job>)>,
         accounts: &mut Accounts,
@@ -64,7 +59,7 @@ impl NotifyPipes {
                 self.pipes.push(Target { reader, ..old.swap_remove(at) });
                 continue;
             }
-            match Pipe::open_as(self.compatibility, &fifo, accounts) {
+            match Pipe::open(self.compatibility, &fifo, accounts) {
                 Ok(pipe) => self.pipes.push(Target { fifo, pipe, reader, running: None }),
                 Err(why) => failed.push(why),
             }
@@ -167,7 +162,7 @@ mod tests {
         let text = format!("echo $$ >{}; read line <$1; echo \"$line\" >>{}", at("pid"), at("log"));
         let reader = |text: &str| Some(job(&["/bin/sh", "-c", text, "reader"]));
         let mut pipes = NotifyPipes::new(Signal::SIGTERM).unwrap();
-        assert_eq!(pipes.configure([(fifo.clone(), reader(&text))]), [""; 0]);
+        assert_eq!(pipes.configure([(fifo.clone(), reader(&text))], &mut Accounts::default()), [""; 0]);
         let log = || fs::read_to_string(at("log")).unwrap_or_default();
         for line in ["one\n", "two\n"] {
             pipes.write(line);
@@ -181,9 +176,9 @@ mod tests {
         // This one logs when it is terminated. It does not read, because a signal just before that would not interrupt it.
         let trap = format!("trap 'echo ended >>{}; exit' TERM", at("log"));
         let text = format!("{trap}; echo $$ >{}; while sleep 0.1; do :; done", at("pid"));
-        pipes.configure([(fifo, reader(&text))]);
+        pipes.configure([(fifo, reader(&text))], &mut Accounts::default());
         until(&mut pipes, || fs::read_to_string(at("pid")).is_ok_and(|pid| pid.ends_with('\n')));
-        assert_eq!(pipes.configure([]), [""; 0]);
+        assert_eq!(pipes.configure([], &mut Accounts::default()), [""; 0]);
         until(&mut pipes, || log() == "one\ntwo\nended\n");
         assert!(
             pipes.is_empty() && Path::new(&at("pipe")).exists(),

@@ -9,6 +9,7 @@ use crate::compatibility::Compatibility;
 use crate::conf::Config;
 use crate::conf::model::{Command, Global};
 use crate::conf::schema::Tool;
+use crate::runtime::scripts::accounts::Accounts;
 use crate::runtime::scripts::job::{Job, ScriptPolicy};
 use crate::runtime::scripts::runner::{Children, RunResult};
 use crate::sys::clock;
@@ -52,7 +53,12 @@ impl LifecycleScripts {
     fn with_policy(config: &Config, policy: ScriptPolicy) -> Self {
         let global = &config.global;
         let has_any = global.startup_script.is_some() || global.shutdown_script.is_some();
-        let prepare = |command| policy.prepare(command).map(|(job, _)| job).map_err(|why| why.to_string());
+        let prepare = |command| {
+            policy
+                .prepare(command, &mut Accounts::default())
+                .map(|(job, _)| job)
+                .map_err(|why| why.to_string())
+        };
         let loaded_shutdown = global.shutdown_script.as_ref().map(prepare);
         Self { global: has_any.then(|| Box::new(global.clone())), policy, loaded_shutdown }
     }
@@ -102,7 +108,10 @@ fn run(
     signals: Option<&Signals>,
 ) {
     let Some(command) = command else { return };
-    match policy.prepare(command).or_else(|why| fallback.map(|job| (job.clone(), None)).ok_or(why)) {
+    match policy
+        .prepare(command, &mut Accounts::default())
+        .or_else(|why| fallback.map(|job| (job.clone(), None)).ok_or(why))
+    {
         Ok((job, warning)) => {
             if let Some(warning) = warning {
                 log::warn!("{name}: {warning}");
@@ -179,7 +188,10 @@ mod tests {
     fn failure_describes_how_the_script_ended() {
         let ended = |command: &str, millis| {
             let global = read(&format!("global_defs {{\nstartup_script \"{command}\"\n}}\n")).global;
-            let job = ScriptPolicy::default().prepare(global.startup_script.as_ref().unwrap()).unwrap().0;
+            let job = ScriptPolicy::default()
+                .prepare(global.startup_script.as_ref().unwrap(), &mut Accounts::default())
+                .unwrap()
+                .0;
             run_to_completion(&job, Duration::from_millis(millis), None).unwrap()
         };
         assert_eq!(ended("/bin/true", 60_000), None);

@@ -83,15 +83,7 @@ impl ScriptPolicy {
     ///
     /// # Errors
     /// Returns the reason why the program is rejected.
-    pub fn prepare(&self, command: &Command) -> Result<(Job, Option<String>), ScriptError> {
-        self.prepare_with_accounts(command, &mut Accounts::default())
-    }
-
-    /// Like [`Self::prepare`], with a shared cache of user lookups.
-    ///
-    /// # Errors
-    /// See [`Self::prepare`].
-    pub fn prepare_with_accounts(
+    pub fn prepare(
         &self,
         command: &Command,
         accounts: &mut Accounts,

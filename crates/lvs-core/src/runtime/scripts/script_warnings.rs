@@ -15,6 +15,7 @@ use crate::conf::model::{CheckKind, Command, Notify, VirtualServer};
 use crate::conf::schema::Tool;
 use crate::conf::{Config, Diag, Excerpt, Place, Severity};
 use crate::keepalived_in_scripts::find_keepalived_use;
+use crate::runtime::scripts::accounts::Accounts;
 use crate::runtime::scripts::shebang::{self, check_interpreter};
 use crate::sys::file;
 use crate::text::lossy;
@@ -122,7 +123,7 @@ fn provisional(config: &Config, compatibility: Compatibility, daemon: Tool) -> V
     let mut seen = HashSet::new();
     let mut found = Vec::new();
     for command in checks(config, daemon).into_iter().filter(|c| seen.insert(c.program_and_user())) {
-        let Ok((job, _)) = policy.prepare(command) else { continue };
+        let Ok((job, _)) = policy.prepare(command, &mut Accounts::default()) else { continue };
         if job.must_succeed_first() {
             found.push((
                 command.argv.place,

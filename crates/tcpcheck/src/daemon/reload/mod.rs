@@ -124,7 +124,8 @@ pub(super) fn prepare(
     if input.is_some() {
         notes.extend(args.warnings(&parsed).into_iter().map(|line| (Level::Warn, line)));
     }
-    let (dump_files, (mut config, findings)) = (DumpFiles::of(&parsed), parsed.into());
+    let Parsed { mut config, findings, compatibility, .. } = parsed;
+    let dump_files = DumpFiles::of(&config.global, compatibility);
     if let Some(input) = &input {
         notes.extend(warnings(&findings, &config, &old.options));
         notes.extend(input.drain_file.iter().flat_map(|file| file.notes(&config)));

@@ -112,7 +112,7 @@ pub(in crate::commands) fn daemon(run: DaemonArgs) -> ExitCode {
     }
 
     let level = if run.verbose > 0 { LevelFilter::Debug } else { LevelFilter::Info };
-    if let Err(e) = events::init_process_as(compatibility, "vrrpd", level) {
+    if let Err(e) = events::init_process(compatibility, "vrrpd", level) {
         print_error(&e);
         return ExitCode::FAILURE;
     }

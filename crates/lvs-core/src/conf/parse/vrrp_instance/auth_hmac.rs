@@ -4,7 +4,6 @@
 //! the block, because any word in it may be a misplaced key.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::time::Duration;
 
 use super::block::Draft;
@@ -12,7 +11,7 @@ use crate::conf::findings::Findings;
 use crate::conf::model::{AuthHmac, HmacKey, HmacMode};
 use crate::conf::parse::context::Context;
 use crate::conf::syntax::Stmt;
-use crate::conf::{At, Files, Host, Place};
+use crate::conf::{At, Files, Host, Place, ReadKeyFile};
 use crate::shell;
 
 const MIN_DEFAULT_WINDOW: Duration = Duration::from_secs(5);
@@ -20,15 +19,6 @@ const MAX_WINDOW_SECS: u64 = 300;
 
 const KEY_HELP: &str = "write key ID VALUE, with an ID from 1 to 255 and a VALUE of 32 to 64 characters, hex:DIGITS or file:PATH; \
                         'openssl rand -hex 32' prints suitable digits";
-
-/// The contents of a key file.
-pub(crate) struct KeyFile {
-    pub(crate) contents: Vec<u8>,
-    pub(crate) is_world_readable: bool,
-}
-
-/// Reads the key file at an absolute path.
-pub(crate) type ReadKeyFile = fn(&str) -> io::Result<KeyFile>;
 
 /// The parser state for `auth_hmac`: the places of the literal keys, and the function that reads key files, if they are needed.
 #[derive(Default)]
@@ -206,9 +196,11 @@ fn error(cx: &mut Context<'_>, place: Place, problem: &str, help: &str) {
 
 #[cfg(test)]
 mod tests {
+    use std::io;
+
     use super::*;
     use crate::conf::print::print;
-    use crate::conf::{Env, NoFiles, Parsed, parse_with};
+    use crate::conf::{Env, KeyFile, NoFiles, Parsed, parse};
 
     const SECRET: &str = "Geheim-Geheim-Geheim-Geheim-Geheim";
 
@@ -219,14 +211,9 @@ mod tests {
     }
 
     fn parse_text(text: &str) -> Parsed {
-        parse_with(
-            Some(read_key_file),
-            crate::compatibility::Compatibility::Native,
-            "f",
-            text.as_bytes(),
-            &mut NoFiles,
-            &Env::default(),
-        )
+        let env = Env { read_key_file: Some(read_key_file), ..Env::default() };
+        let (config, findings) = parse("f", text.as_bytes(), &mut NoFiles, &env);
+        Parsed { config, findings, compatibility: env.compatibility, is_table: false }
     }
 
     fn parse_instance(lines: &str) -> Parsed {

@@ -16,9 +16,9 @@ struct Fixture {
 impl Fixture {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let control = listen(&dir.path().join("sock")).unwrap();
+        let control = listen(Compatibility::Native, &dir.path().join("sock")).unwrap();
         let format_reload = |result: &Result<String, String>| format!("{result:?}").into_bytes();
-        Self { runtime: DaemonRuntime::new(Some(control), format_reload, clock::now()).unwrap(), dir }
+        Self { runtime: DaemonRuntime::new(control, format_reload, clock::now()).unwrap(), dir }
     }
 
     fn ask(&self, request: &'static str) -> JoinHandle<String> {

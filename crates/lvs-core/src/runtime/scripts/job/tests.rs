@@ -17,7 +17,7 @@ fn current_user_policy() -> ScriptPolicy {
 
 /// Prepares a program that runs as the current user.
 pub(crate) fn job(words: &[&str]) -> Job {
-    current_user_policy().prepare(&command(words)).unwrap().0
+    current_user_policy().prepare(&command(words), &mut Accounts::default()).unwrap().0
 }
 
 #[test]
@@ -66,11 +66,17 @@ fn job_can_be_killed_and_its_exit_observed() {
 fn prepare_resolves_user_and_program() {
     let mut c = command(&["true"]);
     c.user = Some(At::assumed("no-such-user-here".to_owned()));
-    let error = current_user_policy().prepare(&c).unwrap_err().to_string();
+    let error = current_user_policy().prepare(&c, &mut Accounts::default()).unwrap_err().to_string();
     assert!(error.contains("no user 'no-such-user-here'") && error.contains("useradd"), "{error}");
-    let error = current_user_policy().prepare(&command(&["/no/such/script"])).unwrap_err().to_string();
+    let error = current_user_policy()
+        .prepare(&command(&["/no/such/script"]), &mut Accounts::default())
+        .unwrap_err()
+        .to_string();
     assert!(error.starts_with("/no/such/script: cannot be run: "), "{error}");
-    let error = current_user_policy().prepare(&command(&["/nonexistent"])).unwrap_err().to_string();
+    let error = current_user_policy()
+        .prepare(&command(&["/nonexistent"]), &mut Accounts::default())
+        .unwrap_err()
+        .to_string();
     assert!(error.starts_with("/nonexistent: cannot be run: "), "{error}");
     assert!(job(&["true", "x"]).line().ends_with("/true x"));
     assert!(job(&["true"]).with(["INSTANCE".to_owned()]).line().ends_with("/true INSTANCE"));
@@ -79,19 +85,15 @@ fn prepare_resolves_user_and_program() {
 #[test]
 fn user_lookups_are_cached() {
     let mut accounts = Accounts::default();
-    current_user_policy().prepare_with_accounts(&command(&["true"]), &mut accounts).unwrap();
+    current_user_policy().prepare(&command(&["true"]), &mut accounts).unwrap();
     let known = accounts.users.values_mut().next().unwrap().as_mut().unwrap();
     known.uid = 4242.into();
-    let (job, _) =
-        current_user_policy().prepare_with_accounts(&command(&["true", "x"]), &mut accounts).unwrap();
+    let (job, _) = current_user_policy().prepare(&command(&["true", "x"]), &mut accounts).unwrap();
     assert_eq!(job.run_as.unwrap().uid, 4242);
     // A missing user is cached too.
     let secure = ScriptPolicy { security: true, ..ScriptPolicy::default() };
     accounts.users.insert(DEFAULT_USER.to_owned(), None);
-    assert_eq!(
-        secure.prepare_with_accounts(&command(&["true"]), &mut accounts).is_err(),
-        geteuid().is_root()
-    );
+    assert_eq!(secure.prepare(&command(&["true"]), &mut accounts).is_err(), geteuid().is_root());
 }
 
 #[test]
@@ -133,7 +135,9 @@ fn changed_link_is_followed_if_its_target_is_valid() {
 fn script_security_turns_warning_into_error() {
     if !geteuid().is_root() {
         // An unprivileged user runs no script as root, so the security check does not apply.
-        assert!(current_user_policy().prepare(&command(&["true"])).unwrap().1.is_none());
+        assert!(
+            current_user_policy().prepare(&command(&["true"]), &mut Accounts::default()).unwrap().1.is_none()
+        );
         return println!("skipped: needs root");
     }
     let temp = tempfile::tempdir().unwrap();
@@ -141,14 +145,14 @@ fn script_security_turns_warning_into_error() {
     fs::write(&path, "#!/bin/sh\n").unwrap();
     fs::set_permissions(&path, fs::Permissions::from_mode(0o777)).unwrap();
     let c = command(&[&path.display().to_string()]);
-    let warning = current_user_policy().prepare(&c).unwrap().1.unwrap();
+    let warning = current_user_policy().prepare(&c, &mut Accounts::default()).unwrap().1.unwrap();
     let mut secure = ScriptPolicy { security: true, ..current_user_policy() };
-    let error = secure.prepare(&c).unwrap_err().to_string();
+    let error = secure.prepare(&c, &mut Accounts::default()).unwrap_err().to_string();
     assert_eq!(warning, format!("{error} (enable_script_security would refuse it)"));
     assert!(error.contains("chmod o-w"), "{error}");
     secure.user = None;
     if Accounts::default().user(DEFAULT_USER).is_err() {
-        let message = secure.prepare(&command(&["true"])).unwrap_err().to_string();
+        let message = secure.prepare(&command(&["true"]), &mut Accounts::default()).unwrap_err().to_string();
         assert!(message.contains("script_user"), "{message}");
     }
 }
@@ -168,7 +172,11 @@ fn bad_shebang_is_detected_but_not_rejected() {
     ] {
         fs::write(&path, text).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
-        assert_eq!(current_user_policy().prepare(&c).unwrap().0.has_bad_shebang(), cause.is_some(), "{text}");
+        assert_eq!(
+            current_user_policy().prepare(&c, &mut Accounts::default()).unwrap().0.has_bad_shebang(),
+            cause.is_some(),
+            "{text}"
+        );
         let error = check_interpreter(&path).map_err(|e| e.to_string()).err();
         assert_eq!(error.is_some(), cause.is_some(), "{text}: {error:?}");
         assert!(
@@ -188,7 +196,7 @@ fn colon_group_keeps_supplementary_groups() {
     for (group, keeps_groups) in [("daemon", false), (":daemon", true)] {
         let mut c = command(&["/bin/sh", "-c", shell]);
         (c.user, c.group) = (Some(At::assumed("nobody".to_owned())), Some(At::assumed(group.to_owned())));
-        let job = ScriptPolicy::default().prepare(&c).unwrap().0;
+        let job = ScriptPolicy::default().prepare(&c, &mut Accounts::default()).unwrap().0;
         assert_eq!(job.start().unwrap().wait().unwrap().success(), keeps_groups, "{group}");
     }
 }
@@ -208,7 +216,8 @@ fn program_that_its_user_cannot_execute_is_rejected() {
     ] {
         fs::set_permissions(dir, fs::Permissions::from_mode(dir_mode)).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
-        let error = ScriptPolicy::default().prepare(&c).err().map(|e| e.to_string());
+        let error =
+            ScriptPolicy::default().prepare(&c, &mut Accounts::default()).err().map(|e| e.to_string());
         assert_eq!(error.is_some(), fix.is_some(), "{error:?}");
         assert!(error.iter().zip(&fix).all(|(error, fix)| error.ends_with(fix)), "{error:?}");
     }
@@ -219,7 +228,8 @@ fn fifo_is_rejected_without_blocking() {
     let temp = tempfile::tempdir().unwrap();
     let path = temp.path().join("chk");
     nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();
-    let prepared = current_user_policy().prepare(&command(&[&path.display().to_string()]));
+    let prepared =
+        current_user_policy().prepare(&command(&[&path.display().to_string()]), &mut Accounts::default());
     check_interpreter(&path).unwrap();
     assert!(matches!(prepared, Err(ScriptError::Program(ProgramError::NotAFile(_)))), "{prepared:?}");
 }
