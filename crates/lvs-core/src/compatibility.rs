@@ -9,7 +9,6 @@
 
 /// The name under which the daemons run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Compatibility {
     /// `vrrpd` and `tcpcheck`.
     #[default]

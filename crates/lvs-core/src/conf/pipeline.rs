@@ -8,7 +8,6 @@ use crate::conf::validate::{drop_invalid_blocks, pass_order};
 
 /// A loaded keepalived.conf or table file, with its findings.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Parsed {
     /// The configuration.
     pub config: Config,

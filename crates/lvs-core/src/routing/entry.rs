@@ -9,7 +9,6 @@ use crate::addr::{Family, Prefix};
 
 /// The kind of an [`Entry`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Object {
     /// An entry of a routing table.
     Route,

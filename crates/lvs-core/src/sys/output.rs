@@ -83,7 +83,6 @@ static WRITE_ERROR: OnceLock<io::Error> = OnceLock::new();
 /// Writing never fails, so it can neither change a verdict nor stop a change halfway. After an error, the rest of the
 /// output is discarded. The error is reported when the command exits, unless it is a closed pipe.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Results;
 
 impl Results {

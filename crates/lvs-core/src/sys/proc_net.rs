@@ -13,7 +13,6 @@ const TCP_CLOSE: u8 = 7;
 
 /// A TCP or UDP socket. IPv4-mapped addresses are converted to IPv4.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Socket {
     /// TCP or UDP.
     pub protocol: Protocol,

@@ -5,7 +5,6 @@ use crate::text::lookalike;
 
 /// The format of an input file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum InputFormat {
     /// keepalived.conf.
     Keepalived,

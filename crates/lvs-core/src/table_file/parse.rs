@@ -10,7 +10,6 @@ use crate::rule::Names;
 
 /// The contents of a file of rule lines or JSON.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct TableFile {
     /// The services and real servers. The table is incomplete if a finding is an error.
     pub table: Table,

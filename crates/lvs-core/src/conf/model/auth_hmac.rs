@@ -7,7 +7,6 @@ use std::time::Duration;
 
 /// The `auth_hmac` block of one instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct AuthHmac {
     /// The keys by ID. A key in a file is missing here unless the configuration was loaded with its key files.
     pub keys: BTreeMap<u8, HmacKey>,
@@ -30,7 +29,6 @@ impl AuthHmac {
 
 /// Whether advertisements are signed and whether unsigned ones are accepted. The modes allow a gradual rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum HmacMode {
     /// Verifies signatures, accepts unsigned advertisements, and does not sign.
     ReceiveOnly,
@@ -59,7 +57,6 @@ pub struct HmacKey(Vec<u8>);
 
 /// The reason why a text is not a key. The messages never contain the text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum HmacKeyError {
     /// The text after `hex:` is not an even number of hexadecimal digits.
     #[error("hex: must be followed by an even number of hexadecimal digits")]

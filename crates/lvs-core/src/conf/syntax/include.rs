@@ -86,7 +86,6 @@ impl Reader<'_, '_> {
 
 /// Why an `include` cannot be read. The text is a clause such as `no such file`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum IncludeError {
     /// The file does not exist. A plain `include` skips it with a warning.
     #[error("{0}")]

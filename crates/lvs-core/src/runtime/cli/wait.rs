@@ -17,7 +17,6 @@ pub struct Wait {
 
 /// Why a [`Wait`] ended before its condition held.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum WaitError {
     /// The timeout expired.
     #[error("timed out")]

@@ -14,7 +14,6 @@ use crate::sys::signals::ReceivedSignal;
 
 /// One of the dump files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Dump {
     /// keepalived.data: the state of VRRP.
     Data,

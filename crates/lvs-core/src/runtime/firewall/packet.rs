@@ -23,7 +23,6 @@ pub(super) enum Path {
 
 /// The state that connection tracking assigns to a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ConnectionState {
     /// The first packet of a connection. Every VRRP advertisement is one, because none is answered.
     New,

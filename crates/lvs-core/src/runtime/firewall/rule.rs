@@ -7,7 +7,6 @@ use crate::addr::Prefix;
 
 /// What a rule does with a packet that it matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Action {
     /// Accepts the packet.
     Accept,

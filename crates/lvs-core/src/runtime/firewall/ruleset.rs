@@ -14,7 +14,6 @@ const CONNTRACK_PRIORITY: i32 = -200;
 
 /// The language that a rule is written in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Syntax {
     /// The syntax that `nft list ruleset` prints.
     Nft,
@@ -24,7 +23,6 @@ pub enum Syntax {
 
 /// A chain of firewall rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Chain {
     /// The language of `rules`.
     pub syntax: Syntax,

@@ -87,7 +87,6 @@ const STATES: Symbols =
 
 /// A property of a packet that a rule can test. Numbers are those of the kernel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Field {
     /// The interface on which the packet arrives.
     InInterface,

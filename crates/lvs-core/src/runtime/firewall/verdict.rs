@@ -14,7 +14,6 @@ const FIREWALLD_CHAINS: [&str; 2] = ["INPUT_ZONES", "INPUT_POLICIES"];
 
 /// A firewall rule or chain policy that is certain to drop a packet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Dropped<'a> {
     /// The base chain that must accept the packet to prevent the drop.
     pub chain: &'a Chain,
@@ -30,7 +29,6 @@ pub struct Dropped<'a> {
 
 /// Whether a NAT rule changes a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Translation<'a> {
     /// This rule does, unless an earlier NAT rule does.
     Yes(&'a Rule),

@@ -11,7 +11,6 @@ use crate::time::Time;
 
 /// A notify script that failed or could not be run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct NotifyFailure {
     /// The instance, sync group, virtual server or real server whose change the script handled.
     pub subject: String,
@@ -37,7 +36,6 @@ impl fmt::Display for NotifyFailure {
 /// The notify script failures of a daemon, as they appear in its status.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct NotifyStatus {
     /// The scripts that have failed since their instance, sync group or server last changed state.
     pub notify_failures: Vec<NotifyFailure>,

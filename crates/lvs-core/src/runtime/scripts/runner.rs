@@ -76,7 +76,6 @@ impl fmt::Display for RunResult {
 
 /// A program that has exited or could not be started.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Exit {
     /// The number that [`Children::start_captured`] or [`Children::start`] returned.
     pub number: u64,

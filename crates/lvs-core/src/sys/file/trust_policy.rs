@@ -8,7 +8,6 @@ use nix::libc;
 
 /// The reason why a path was refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum UnsafePath {
     /// The path contains a symbolic link of another user, who lacks the requested access to its target. Holds the UID.
     #[error(

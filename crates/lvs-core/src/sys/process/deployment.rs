@@ -15,7 +15,6 @@ const SEPARATE_UNITS: [&str; 3] = ["vrrpd.service", "tcpcheck.service", "lvs-dir
 
 /// How this host runs vrrpd and tcpcheck. The `daemon` argument of each method is one of those two names.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Deployment {
     /// vrrpd.service and tcpcheck.service.
     #[default]

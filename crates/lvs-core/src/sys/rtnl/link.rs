@@ -11,7 +11,6 @@ use crate::nlattr::Attr;
 
 /// How a macvlan exchanges frames with the other macvlans of its parent (`MACVLAN_MODE_*`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum MacvlanMode {
     /// Macvlans of the same parent cannot exchange frames.
     Private = 1,

@@ -17,7 +17,6 @@ const ENTRIES_OFFSET: usize = 4;
 
 /// Usage of the ARP table or of the IPv6 neighbour table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct NeighbourTable {
     /// Entries in all network namespaces.
     pub entries: u32,
