@@ -10,11 +10,11 @@ use lvs_core::conf::{Config, Place};
 use lvs_core::ipvs::Stats;
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
 use lvs_core::runtime::firewall::{Field, Rule, Ruleset};
+use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::NotifyFailure;
 use lvs_core::sys::kernel_version::KernelVersion;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_protocol::checksums::Checksum;
-use lvs_protocol::config_source::ConfigSource;
 use lvs_protocol::doctor::{Code, Subject};
 use lvs_protocol::findings::{Setting, Severity};
 use lvs_protocol::marks::may_set;
@@ -350,7 +350,7 @@ impl Daemons {
             "vrrpd" => self.vrrp.get().map(|status| (&status.config, &status.notify))?,
             _ => self.checks.get().map(|status| (&status.config, &status.notify))?,
         };
-        Some(Daemon { config: ConfigSource::of(config.as_ref()), notify_failures: &notify.notify_failures })
+        Some(Daemon { config: config.as_ref(), notify_failures: &notify.notify_failures })
     }
 }
 
@@ -368,7 +368,7 @@ pub(crate) struct Options {
 
 /// The status fields that both vrrpd and tcpcheck report.
 pub(crate) struct Daemon<'a> {
-    pub config: Option<ConfigSource>,
+    pub config: Option<&'a LoadedConfig>,
     pub notify_failures: &'a [NotifyFailure],
 }
 

@@ -4,13 +4,11 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use lvs_core::runtime::config::DEFAULT_PATH;
-use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::ownership::service_owner::watch_file;
 use lvs_core::shell::word;
 use lvs_core::sys::file;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::sys::process::discovery;
-use serde::Deserialize;
 
 use crate::daemon_units::password::is_password_option;
 use crate::daemon_units::unit::Daemon;
@@ -22,24 +20,6 @@ pub const DEFAULT_RULES_FILE: &str = "/etc/lvs/rules";
 
 /// The command that hints advise for a changed file. A plain reload would apply it untested.
 pub const APPLY_COMMAND: &str = "lvs-apply --strict";
-
-/// The `config` object in the status of both daemons.
-#[derive(Clone, Debug, Deserialize)]
-pub struct ConfigSource {
-    /// The absolute path of the file.
-    pub file: String,
-    /// The configuration ID (`--config-id`).
-    pub id: String,
-    /// Whether the file has changed since it was loaded, if the client could compare them.
-    pub changed_on_disk: Option<bool>,
-}
-
-impl ConfigSource {
-    /// Reads the fields of `loaded`, which the API of lvs-core exposes only as JSON.
-    pub fn of(loaded: Option<&LoadedConfig>) -> Option<Self> {
-        serde_json::to_value(loaded?).and_then(serde_json::from_value).ok()
-    }
-}
 
 /// Returns the file for a command that was given none: keepalived.conf if it exists, or else the file of the current or
 /// most recent `tcpcheck watch`.

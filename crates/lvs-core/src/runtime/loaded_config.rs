@@ -20,12 +20,13 @@ const MAX_FILES: usize = 1 << 14;
 /// The configuration that a daemon runs with, as `status --json` shows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoadedConfig {
-    file: String,
+    /// The absolute path of the file.
+    pub file: String,
     /// The configuration ID (`--config-id`), which selects the `@NAME` lines of keepalived.conf.
-    id: String,
+    pub id: String,
     /// Whether the files have changed since they were loaded. `None` if the client may not compare the files, or the
     /// configuration came from a pipe.
-    changed_on_disk: Option<bool>,
+    pub changed_on_disk: Option<bool>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     fingerprint: Option<u64>,
 }

@@ -15,7 +15,7 @@ use lvs_core::runtime::scripts::job::{ScriptError, ScriptPolicy};
 use lvs_core::runtime::scripts::security::ProgramError;
 use lvs_core::sys::resolver::System;
 use lvs_core::table_file::TableFile;
-use lvs_protocol::config_source::{ConfigSource, default_file};
+use lvs_protocol::config_source::default_file;
 use lvs_protocol::options_file::{self, Daemon};
 use lvs_protocol::running_table::{RunningTable, Store};
 use lvs_protocol::vrrpd::{Router, TrackerKind};
@@ -31,8 +31,8 @@ pub(super) fn load(
     daemons: &Daemons,
     checks: Option<&CheckStatus>,
 ) -> Result<Configuration> {
-    let of_vrrpd = daemons.vrrp_before.as_ref().and_then(|status| ConfigSource::of(status.config.as_ref()));
-    let loaded = checks.and_then(|status| ConfigSource::of(status.config.as_ref())).or(of_vrrpd.clone());
+    let of_vrrpd = daemons.vrrp_before.as_ref().and_then(|status| status.config.clone());
+    let loaded = checks.and_then(|status| status.config.clone()).or(of_vrrpd.clone());
     config::set_config_id(id.or(loaded.as_ref().map(|loaded| loaded.id.clone())));
     // The running table outlasts its daemon, so it also names the file of one that has died.
     let running = Store::read_existing().ok().flatten().filter(|_| !daemons.running.contains("keepalived"));

@@ -12,7 +12,6 @@ use lvs_core::sys::process::permission_hint::permission_hint;
 use serde::{Deserialize, Serialize};
 
 use super::reload::RunningOptions;
-use crate::config_source::ConfigSource;
 use crate::daemon_units::unit::Daemon;
 use crate::daemon_units::variable::{value, value_in};
 use crate::plan::Settings;
@@ -67,7 +66,7 @@ impl Invocation {
 
     /// Returns the keepalived.conf or rules file that a reload reads.
     pub fn config_file(&self) -> Option<PathBuf> {
-        ConfigSource::of(self.config.as_ref()).map(|source| source.file.into())
+        self.config.as_ref().map(|config| PathBuf::from(&config.file))
     }
 
     /// Returns the other files that the options of `daemon` name, and that a reload reads.
@@ -95,7 +94,7 @@ impl Invocation {
     pub fn has_config_changed(&self, daemon: Daemon) -> bool {
         let Some(mut config) = self.config.clone() else { return false };
         config.compare_with_disk(daemon.tool());
-        ConfigSource::of(Some(&config)).and_then(|source| source.changed_on_disk).unwrap_or(true)
+        config.changed_on_disk.unwrap_or(true)
     }
 }
 

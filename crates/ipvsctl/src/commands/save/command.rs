@@ -16,7 +16,7 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::process::discovery;
 use lvs_core::sys::process::permission_hint::permission_hint;
 use lvs_core::sys::resolver::System;
-use lvs_protocol::config_source::{ConfigSource, DEFAULT_RULES_FILE};
+use lvs_protocol::config_source::DEFAULT_RULES_FILE;
 use lvs_protocol::kubernetes::Proxy;
 use lvs_protocol::options_file::{self, Daemon};
 use lvs_protocol::running_table::rule_text;
@@ -116,7 +116,7 @@ fn config_of_tcpcheck() -> Option<String> {
         return Some(DEFAULT_PATH.to_owned());
     }
     let status = statuses.into_iter().flatten().find(|status| !status.services.is_empty())?;
-    Some(ConfigSource::of(status.config.as_ref()).map_or(DEFAULT_PATH.to_owned(), |source| source.file))
+    Some(status.config.map_or(DEFAULT_PATH.to_owned(), |config| config.file))
 }
 
 fn read_if_present(path: &str) -> io::Result<String> {
