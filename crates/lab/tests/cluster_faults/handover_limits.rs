@@ -10,10 +10,11 @@ use lab::fixtures::director_pair::DirectorPair;
 use lab::fixtures::vrrp_routers::{VRRPD, file, holds};
 use lab::tools::traffic::connect;
 use lab::{Host, SECONDS, bin, pause, wait};
-use lvs_core::ipvs::wire::sync::{GROUP, Packer};
+use lvs_core::ipvs::plan::SYNC_GROUP;
 use lvs_protocol::vrrpd::HandoverState;
 use nix::sys::signal::Signal;
 use socket2::SockRef;
+use vrrpd::peers::sync_message::Packer;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const DROP_IN: &str = "/run/keepalived -n -l -f /etc/vrrp.conf";
@@ -82,7 +83,7 @@ pub(crate) fn close_connections(client: &Host, director: &Host, server: [u8; 4])
         let head = [0, 6, 0, 36, 0, 0, 1, 3, 0, 4, 4, 0, 0, 80, 0, 80, 0, 0, 0, 0, 0, 0, 3, 0];
         let ends = [[192, 168, 15, 111], server].concat();
         if let Some(message) = packer.push(&[&head[..], &(0xc612_0000 + n).to_be_bytes(), &ends].concat()) {
-            socket.send_to(&message, (GROUP, 9000)).unwrap();
+            socket.send_to(&message, (SYNC_GROUP, 9000)).unwrap();
         }
         if n % 1000 == 0 {
             pause(Duration::from_millis(10));

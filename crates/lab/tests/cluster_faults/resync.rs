@@ -10,7 +10,7 @@ use lab::fixtures::director_pair::DirectorPair;
 use lab::fixtures::vrrp_routers::{FILE, Program, VRRPD, holds};
 use lab::tools::traffic::connect;
 use lab::{Host, SECONDS, pause, wait};
-use lvs_core::ipvs::wire::sync::{GROUP, PORT};
+use lvs_core::ipvs::plan::{SYNC_GROUP, SYNC_PORT};
 use lvs_core::sys::clock;
 use lvs_protocol::vrrpd::{ConnectionSync, SyncState};
 use socket2::SockRef;
@@ -250,14 +250,14 @@ fn flood_with_requests(client: &Host) -> Vec<(String, Vec<u8>)> {
     let request = [&[0, 5, 0, 26, 0, 1, 0, 0][..], b"resync/1", &[0, 4], &[0; 8]].concat();
     let socket = client.on_net(|| UdpSocket::bind("0.0.0.0:8848").unwrap());
     let own = [192, 168, 8, 50].into();
-    socket.join_multicast_v4(&GROUP, &own).unwrap();
+    socket.join_multicast_v4(&SYNC_GROUP, &own).unwrap();
     SockRef::from(&socket).set_multicast_if_v4(&own).unwrap();
     socket.set_multicast_loop_v4(false).unwrap();
     socket.set_read_timeout(Some(Duration::from_millis(10))).unwrap();
     let (end, mut buffer, mut datagrams) = (clock::now() + 4 * SECONDS, [0; 1500], Vec::new());
     while clock::now() < end {
         for _ in 0..20 {
-            socket.send_to(&request, (GROUP, PORT)).unwrap();
+            socket.send_to(&request, (SYNC_GROUP, SYNC_PORT)).unwrap();
         }
         if let Ok((length, from)) = socket.recv_from(&mut buffer) {
             datagrams.push((from.ip().to_string(), buffer[..length].to_vec()));

@@ -9,7 +9,7 @@ use lab::fixtures::director_pair::DirectorPair;
 use lab::fixtures::vrrp_routers::{holds, wait_for_master};
 use lab::{Host, SECONDS, pause, wait};
 use lvs_core::ipvs::connection::{PATH, parse};
-use lvs_core::ipvs::wire::sync::INVALID_PORT;
+use vrrpd::peers::sync_message::INVALID_PORT;
 
 use crate::resync::{is_in_sync, open, tcp_server, transfers};
 

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::collections::btree_map::Entry;
 
+use std::net::Ipv4Addr;
+
 use crate::addr::{Endpoint, Family};
 use crate::ipvs::table::{Forward, Server, Service, ServiceEntry, ServiceKey, Table};
 
@@ -63,6 +65,11 @@ pub struct Timeouts {
     /// The timeout of UDP flows.
     pub udp: u32,
 }
+
+/// The default multicast group of the kernel's sync daemons.
+pub const SYNC_GROUP: Ipv4Addr = Ipv4Addr::new(224, 0, 0, 81);
+/// The default UDP port of the kernel's sync daemons.
+pub const SYNC_PORT: u16 = 8848;
 
 /// The role of a connection synchronization daemon.
 #[derive(

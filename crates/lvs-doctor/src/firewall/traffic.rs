@@ -5,8 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use anyhow::{Result, bail};
 use lvs_core::addr::{Endpoint, Family, Prefix};
+use lvs_core::ipvs::plan::{SYNC_GROUP, SYNC_PORT};
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey};
-use lvs_core::ipvs::wire::sync;
 
 use super::site::{Router, Site};
 
@@ -99,9 +99,9 @@ impl Traffic {
     fn admit_connection_sync(&mut self, directors: &Directors<'_>) -> Result<()> {
         let Site { routers, sync_daemon, .. } = directors.site;
         let daemon = sync_daemon.as_ref();
-        let port = daemon.map(|daemon| *daemon.port).filter(|port| *port != 0).unwrap_or(sync::PORT);
+        let port = daemon.map(|daemon| *daemon.port).filter(|port| *port != 0).unwrap_or(SYNC_PORT);
         let group =
-            daemon.and_then(|daemon| daemon.group.as_ref()).map_or(sync::GROUP.into(), |group| group.value);
+            daemon.and_then(|daemon| daemon.group.as_ref()).map_or(SYNC_GROUP.into(), |group| group.value);
         let message = Message::Sync { port, group: None };
 
         let interfaces: Vec<_> = match daemon {

@@ -5,8 +5,7 @@ use std::path::Path;
 
 use lvs_core::addr::Family;
 use lvs_core::ipvs::Ipvs;
-use lvs_core::ipvs::plan::{Daemon, DaemonRole, Op};
-use lvs_core::ipvs::wire::sync::{GROUP, PORT};
+use lvs_core::ipvs::plan::{Daemon, DaemonRole, Op, SYNC_GROUP, SYNC_PORT};
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use serde::{Deserialize, Serialize};
@@ -227,7 +226,7 @@ fn obstructs(running: &Daemon, desired: &Daemon) -> bool {
 }
 
 fn destination(daemon: &Daemon) -> (IpAddr, u16) {
-    (daemon.group.unwrap_or(GROUP.into()), if daemon.port == 0 { PORT } else { daemon.port })
+    (daemon.group.unwrap_or(SYNC_GROUP.into()), if daemon.port == 0 { SYNC_PORT } else { daemon.port })
 }
 
 /// Loads the IPVS module if the configuration has `lvs_sync_daemon`. That may run `modprobe`, so it must not be left to the

@@ -15,14 +15,14 @@ use std::io;
 use std::net::IpAddr;
 
 use lvs_core::addr::Endpoint;
-use lvs_core::ipvs::wire::sync::Notice;
 use lvs_core::sys::poll::{Interest, Poll};
-use lvs_core::sys::socket::multicast::Listener;
 use lvs_core::time::Time;
 
 use crate::host::snapshot::HostSnapshot;
 use crate::peers::datagram::{self, Datagram};
 use crate::peers::handover::tcp_packet::RECEIVE_BATCH;
+use crate::peers::multicast::Listener;
+use crate::peers::sync_message::Notice;
 use crate::peers::sync_target::{SyncSocket, SyncTarget};
 
 const MAGIC: &[u8; 8] = b"handover";

@@ -3,7 +3,8 @@
 //! - `handover` moves the connections to the new master in a planned failover.
 //! - `resync` keeps the backup's table complete in advance, with `lvs_sync_daemon`, because a crash leaves no time for a handover.
 //! - `comparison` reports differences between the directors, and relays tcpcheck's shared drains.
-//! - `kernel` has what these need from IPVS, and `control` has the format of their messages.
+//! - `kernel` has what these need from IPVS. `sync_message` encodes connections for the other kernel, and `control` has the format of
+//!   the other messages.
 //!
 //! Nothing happens if IPVS is not loaded or has no service of ours on the VIPs (`services`). The daemon uses all of this through [`Handover`].
 
@@ -13,8 +14,10 @@ mod coordinator;
 mod datagram;
 mod handover;
 mod kernel;
+mod multicast;
 mod resync;
 mod services;
+pub mod sync_message;
 mod sync_target;
 mod threads;
 

@@ -5,22 +5,22 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use lvs_core::addr::Mac;
 use lvs_core::conf::model::SyncDaemon;
-use lvs_core::ipvs::plan::{Daemon, DaemonRole};
-use lvs_core::ipvs::wire::sync::{GROUP, PORT, Packer};
+use lvs_core::ipvs::plan::{Daemon, DaemonRole, SYNC_GROUP, SYNC_PORT};
 use lvs_core::sys::ethernet::direct;
 use lvs_core::sys::ethernet::sender::FrameSender;
-use lvs_core::sys::socket::multicast::MulticastSender;
 use lvs_core::sys::socket::raw::Route;
 use nix::libc;
 
 use crate::config::Spec;
 use crate::host::snapshot::HostSnapshot;
 use crate::host::sync_daemons::HANDOVER_TTL;
+use crate::peers::multicast::MulticastSender;
+use crate::peers::sync_message::Packer;
 
 /// The protocol number of UDP.
 const UDP: u8 = 17;
 const UDP_HEADER_BYTES: u16 = 8;
-/// The multicast MAC address of [`GROUP`] (RFC 1112 section 6.4).
+/// The multicast MAC address of [`SYNC_GROUP`] (RFC 1112 section 6.4).
 const GROUP_MAC: Mac = Mac([0x01, 0x00, 0x5e, 0, 0, 81]);
 
 /// The interface, multicast group and options with which sync messages are sent.
@@ -72,9 +72,10 @@ fn is_full(e: &io::Error) -> bool {
 fn unnumbered(own: Mac, ttl: u8, message: &[u8]) -> Vec<u8> {
     let length = u16::try_from(message.len()).unwrap_or(u16::MAX).saturating_add(UDP_HEADER_BYTES);
     // The UDP checksum is optional in IPv4.
-    let mut datagram: Vec<u8> = [PORT, PORT, length, 0].iter().flat_map(|n| n.to_be_bytes()).collect();
+    let mut datagram: Vec<u8> =
+        [SYNC_PORT, SYNC_PORT, length, 0].iter().flat_map(|n| n.to_be_bytes()).collect();
     datagram.extend(message);
-    let route = Route { src: Ipv4Addr::UNSPECIFIED.into(), dst: GROUP.into(), ttl, id: 0 };
+    let route = Route { src: Ipv4Addr::UNSPECIFIED.into(), dst: SYNC_GROUP.into(), ttl, id: 0 };
     direct(own, GROUP_MAC, UDP, route, &datagram)
 }
 
@@ -82,17 +83,17 @@ impl SyncTarget {
     /// Returns the target of `lvs_sync_daemon` if it is configured, or else the default group on the instance's interface.
     pub(super) fn of(spec: &Spec, config: Option<&SyncDaemon>, host: &HostSnapshot) -> Self {
         let Some(c) = config else {
-            let group = SocketAddr::new(GROUP.into(), PORT);
+            let group = SocketAddr::new(SYNC_GROUP.into(), SYNC_PORT);
             let link = host.link(&spec.interface).filter(|link| !host.has_ipv4(link.index));
             let unnumbered = link.and_then(|link| Some((link.index, host.mac(link.index)?)));
             let interface = spec.interface.clone();
             return Self { interface, id: spec.vrid, group, hops: 0, max_bytes: 0, unnumbered };
         };
-        let group = c.group.as_ref().map_or(GROUP.into(), |g| g.value);
+        let group = c.group.as_ref().map_or(SYNC_GROUP.into(), |g| g.value);
         Self {
             interface: c.interface.value.clone(),
             id: u8::try_from(*c.id).unwrap_or(spec.vrid),
-            group: SocketAddr::new(group, if *c.port == 0 { PORT } else { *c.port }),
+            group: SocketAddr::new(group, if *c.port == 0 { SYNC_PORT } else { *c.port }),
             hops: *c.ttl,
             max_bytes: *c.max_len,
             unnumbered: None,
@@ -234,7 +235,7 @@ mod tests {
         assert_eq!(after_adding(2, "192.168.15.100/21"), None);
         let frame = unnumbered(Mac([2; 6]), 1, b"hello");
         let packet = packet(&frame).unwrap();
-        assert_eq!((packet.src, packet.dst), (Ipv4Addr::UNSPECIFIED.into(), GROUP.into()));
+        assert_eq!((packet.src, packet.dst), (Ipv4Addr::UNSPECIFIED.into(), SYNC_GROUP.into()));
         assert_eq!(packet.payload, b"\x22\x90\x22\x90\x00\x0d\x00\x00hello");
     }
 }

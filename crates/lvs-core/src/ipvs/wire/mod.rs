@@ -1,9 +1,7 @@
-//! IPVS wire formats: generic netlink constants ([`uapi`]), requests ([`encode`]) and responses ([`decode`]), and the
-//! connection synchronization protocol between directors ([`sync`]).
+//! IPVS's generic netlink format: constants ([`uapi`]), requests ([`encode`]) and responses ([`decode`]).
 
 pub mod decode;
 pub mod encode;
-pub mod sync;
 pub mod uapi;
 
 #[cfg(test)]

@@ -1,8 +1,7 @@
-//! IP sockets for VRRP, connection synchronization and health checks.
+//! IP sockets for VRRP and health checks.
 
 pub mod echo;
 mod error_queue;
-pub mod multicast;
 mod options;
 pub mod raw;
 pub mod tcp;

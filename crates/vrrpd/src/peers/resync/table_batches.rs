@@ -4,12 +4,12 @@ use std::io;
 use std::time::Duration;
 
 use lvs_core::ipvs::connection;
-use lvs_core::ipvs::wire::sync::{Packer, Refresh};
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use super::role::Scope;
 use crate::peers::kernel::listing::Listing;
 use crate::peers::services::{Services, Site};
+use crate::peers::sync_message::{Packer, Refresh};
 
 /// Table entries per batch. With IPv4 they fill 7 datagrams; the kernel's receive queue holds about 90 by default.
 const BATCH_ENTRIES: usize = 256;

@@ -8,7 +8,6 @@ use lvs_core::rate_limit::RateLimiter;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::poll::readable_within;
-use lvs_core::sys::socket::multicast::{Listener, MulticastSender};
 use lvs_core::time::Time;
 use lvs_protocol::vrrpd::TransferSummary;
 
@@ -20,6 +19,7 @@ use super::role::{Plan, Scope};
 use super::server_changes::LocalTable;
 use super::table_batches::Transfer;
 use super::templates::needs_refresh_period;
+use crate::peers::multicast::{Listener, MulticastSender};
 use crate::peers::services::Site;
 use crate::peers::threads::Shared;
 use crate::report::connection_sync::{Condition, SyncStatus};

@@ -9,7 +9,6 @@ use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::connection::{Connection, PATH, next_line, parse};
 use lvs_core::ipvs::plan::Daemon;
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceEntry, ServiceKey, Table};
-use lvs_core::ipvs::wire::sync::{FTP, FTP_MARK, Servers};
 use lvs_core::ipvs::{ServerState, ServiceState};
 use lvs_core::sys::{clock, file};
 
@@ -18,6 +17,7 @@ use super::firewall_marks::{self, Counts};
 use crate::host::sync_daemons::{HANDOVER_TTL, is_backup_only};
 use crate::peers::kernel::ipvs_table;
 use crate::peers::kernel::record::{self, Record};
+use crate::peers::sync_message::{FTP, FTP_MARK, Servers};
 
 /// The start of the connection table is a random sample of it, and cheap to read on every kernel.
 const SAMPLE_ENTRIES: usize = 4096;

@@ -12,12 +12,12 @@ use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::plan::{Scope, diff};
 use lvs_core::ipvs::table::{Protocol, Server, Service, ServiceEntry, ServiceKey, Table};
-use lvs_core::ipvs::wire::sync::{FTP, FTP_MARK};
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::time::Time;
 
 use crate::peers::kernel::ipvs_table::{IPVS, apply, next_read, open};
+use crate::peers::sync_message::{FTP, FTP_MARK};
 
 /// The minimum interval between updates of the FTP helper services, which keep failed real servers out of them.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(1);

@@ -7,23 +7,22 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use lvs_core::ipvs::plan::{Daemon, DaemonRole};
-use lvs_core::ipvs::wire::sync::{GROUP, PORT};
+use lvs_core::ipvs::plan::{Daemon, DaemonRole, SYNC_GROUP, SYNC_PORT};
 use lvs_core::sys::poll::{Interest, Poll};
-use lvs_core::sys::socket::multicast::Listener;
 
 use super::outbox::Outbox;
 use crate::host::sync_daemons::{HANDOVER_TTL, stop_handover_sender};
 use crate::peers::handover::tcp_packet::RECEIVE_BATCH;
 use crate::peers::kernel::ipvs_table::start_daemon;
 use crate::peers::kernel::{record, sync_threshold};
+use crate::peers::multicast::Listener;
 
 /// The kernel sends a message that is not full after two seconds, and checks for one every second.
 pub(in crate::peers) const FLUSH_TIME: Duration = Duration::from_millis(3100);
 /// The name and index of the loopback interface.
 const LOOPBACK: (&str, u32) = ("lo", 1);
 /// Not the sync port, on which a receiver may be listening.
-const FEED_PORT: u16 = PORT + 1;
+const FEED_PORT: u16 = SYNC_PORT + 1;
 /// Small messages fill up, and so leave the kernel, sooner.
 const MESSAGE_BYTES: u16 = 512;
 
@@ -35,7 +34,7 @@ pub(in crate::peers) struct KernelFeed {
 
 impl KernelFeed {
     pub(in crate::peers) fn open(outbox: Outbox, poll: &Poll) -> io::Result<Self> {
-        let listener = Listener::open(LOOPBACK.0, LOOPBACK.1, SocketAddr::new(GROUP.into(), FEED_PORT))?;
+        let listener = Listener::open(LOOPBACK.0, LOOPBACK.1, SocketAddr::new(SYNC_GROUP.into(), FEED_PORT))?;
         poll.add(&listener, 0, Interest::Read)?;
         let sender = Daemon {
             role: DaemonRole::Master,

@@ -5,11 +5,10 @@ use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use lvs_core::ipvs::wire::sync::Packer;
-
 use crate::config::Spec;
 use crate::peers::kernel::record::Record;
 use crate::peers::services::Services;
+use crate::peers::sync_message::Packer;
 use crate::peers::sync_target::{SyncSocket, SyncTarget};
 
 /// Selects the connections to send.

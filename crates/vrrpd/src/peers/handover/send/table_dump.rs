@@ -6,13 +6,13 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use lvs_core::ipvs::connection::{self, Connection};
-use lvs_core::ipvs::wire::sync::records;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::Poll;
 
 use super::outbox::{Fate, Outbox, Selection};
 use crate::peers::kernel::listing::{Listing, table_size};
 use crate::peers::services::Services;
+use crate::peers::sync_message::records;
 use crate::peers::threads::{self, Shared};
 
 /// Table entries per batch. With IPv4 they fill 7 datagrams; the kernel's receive queue holds about 90 by default.

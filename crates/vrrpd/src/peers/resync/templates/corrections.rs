@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::connection::{Connection, parse};
-use lvs_core::ipvs::wire::sync::tcp_state;
 
 use super::ledger::Ledger;
 use crate::peers::kernel::listing::split_origin;
 use crate::peers::kernel::record::Record;
+use crate::peers::sync_message::tcp_state;
 
 /// The records that correct one batch of the kernel's table.
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -5,9 +5,9 @@ use std::net::IpAddr;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::connection::Connection;
-use lvs_core::ipvs::wire::sync::INVALID_PORT;
 
 use crate::peers::kernel::record::Record;
+use crate::peers::sync_message::INVALID_PORT;
 
 /// Limits the memory that clients with forged addresses can use. Further templates are not corrected.
 const MAX_CLIENTS: usize = 500_000;

@@ -8,7 +8,6 @@ use std::time::Duration;
 use lvs_core::addr::Endpoint;
 use lvs_core::rate_limit::RateLimiter;
 use lvs_core::sys::clock;
-use lvs_core::sys::socket::multicast::MulticastSender;
 use lvs_core::time::{Time, earliest};
 
 use super::corrections::{Corrections, corrections, updated};
@@ -17,6 +16,7 @@ use super::rounds::{Reason, Rounds};
 use super::services::correctable;
 use crate::peers::kernel::listing::Listing;
 use crate::peers::kernel::record::{self, Record};
+use crate::peers::multicast::MulticastSender;
 use crate::peers::resync::cpu_budget::{CpuBudget, PERIODIC_BURST, URGENT_BURST, cpu_time};
 use crate::peers::resync::role::Plan;
 use crate::peers::resync::server_changes::LocalTable;

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::plan::Timeouts;
 use lvs_core::ipvs::table::{Forward, Protocol, Service, ServiceKey};
-use lvs_core::ipvs::wire::sync::FTP;
 
 use crate::peers::kernel::refresh_period;
 use crate::peers::resync::server_changes::LocalTable;
+use crate::peers::sync_message::FTP;
 
 /// Returns the persistent TCP services with direct routing that have one template per client address and port.
 pub(super) fn correctable(table: &LocalTable) -> BTreeSet<Endpoint> {

@@ -1,8 +1,8 @@
 use lvs_core::ipvs::Stats;
 use lvs_core::ipvs::table::{Server, Service};
-use lvs_core::ipvs::wire::sync::records;
 
 use super::*;
+use crate::peers::sync_message::records;
 
 const VIP: [u8; 4] = [10, 0, 0, 10];
 const OTHER_VIP: [u8; 4] = [10, 0, 0, 11];

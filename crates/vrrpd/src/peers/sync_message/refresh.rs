@@ -6,9 +6,10 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use lvs_core::ipvs::connection::Connection;
+use lvs_core::ipvs::table::{Forward, Protocol};
+
 use super::{FTP, Servers, records};
-use crate::ipvs::connection::Connection;
-use crate::ipvs::table::{Forward, Protocol};
 
 /// The position of the state in a record.
 const STATE: Range<usize> = 8..10;
@@ -96,9 +97,9 @@ impl Refresh {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::addr::{Endpoint, Family};
-    use crate::ipvs::connection::parse;
-    use crate::ipvs::table::{Server, Service, ServiceEntry, ServiceKey, Table};
+    use lvs_core::addr::{Endpoint, Family};
+    use lvs_core::ipvs::connection::parse;
+    use lvs_core::ipvs::table::{Server, Service, ServiceEntry, ServiceKey, Table};
 
     /// Returns the state and timeout that `refresh` sends for an entry of a NAT service with 600 s of persistence.
     fn sent(refresh: Refresh, protocol: Protocol, ports: (u16, u16), state: &str) -> Option<(u16, u32)> {

@@ -13,7 +13,7 @@ use socket2::{Domain, InterfaceIndexOrAddress, SockRef, Socket, Type};
 const SEND_TIMEOUT: Duration = Duration::from_millis(10);
 
 /// Sends datagrams to a multicast group. They stay on the local network unless the hop limit is raised.
-pub struct MulticastSender {
+pub(super) struct MulticastSender {
     socket: UdpSocket,
     to: SocketAddr,
 }
@@ -23,7 +23,7 @@ impl MulticastSender {
     ///
     /// # Errors
     /// `EPERM` without CAP_NET_RAW; `ENODEV` when there is no such interface.
-    pub fn open(interface: &str, to: SocketAddr) -> io::Result<Self> {
+    pub(super) fn open(interface: &str, to: SocketAddr) -> io::Result<Self> {
         let any = if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
         let socket = UdpSocket::bind(SocketAddr::new(any, 0))?;
         // Binding to the interface works even without a route to the group.
@@ -36,7 +36,7 @@ impl MulticastSender {
     ///
     /// # Errors
     /// Returns the error of `setsockopt`.
-    pub fn set_hops(&self, hops: u8) -> io::Result<()> {
+    pub(super) fn set_hops(&self, hops: u8) -> io::Result<()> {
         let socket = SockRef::from(&self.socket);
         match self.to {
             SocketAddr::V4(_) => socket.set_multicast_ttl_v4(hops.into()),
@@ -48,7 +48,7 @@ impl MulticastSender {
     ///
     /// # Errors
     /// Returns the error of `setsockopt`.
-    pub fn disable_loopback(&self) -> io::Result<()> {
+    pub(super) fn disable_loopback(&self) -> io::Result<()> {
         match self.to {
             SocketAddr::V4(_) => self.socket.set_multicast_loop_v4(false),
             SocketAddr::V6(_) => self.socket.set_multicast_loop_v6(false),
@@ -59,7 +59,7 @@ impl MulticastSender {
     ///
     /// # Errors
     /// The link is down, or its queue is full.
-    pub fn send(&self, message: &[u8]) -> io::Result<()> {
+    pub(super) fn send(&self, message: &[u8]) -> io::Result<()> {
         self.socket.send_to(message, self.to).map(|_| ())
     }
 }
@@ -68,14 +68,14 @@ impl MulticastSender {
 const RECEIVE_QUEUE_BYTES: usize = 4 << 20;
 
 /// A non-blocking receiver for a multicast group on one interface. Other sockets may use the same port.
-pub struct Listener(UdpSocket);
+pub(super) struct Listener(UdpSocket);
 
 impl Listener {
     /// Joins `group` on the interface with this name and index.
     ///
     /// # Errors
     /// `EPERM` without CAP_NET_RAW; `ENODEV` when there is no such interface.
-    pub fn open(interface: &str, link: u32, group: SocketAddr) -> io::Result<Self> {
+    pub(super) fn open(interface: &str, link: u32, group: SocketAddr) -> io::Result<Self> {
         let socket = Socket::new(Domain::for_address(group), Type::DGRAM, None)?;
         socket.set_nonblocking(true)?;
         socket.set_reuse_address(true)?;
@@ -97,12 +97,12 @@ impl Listener {
     }
 
     /// Returns the next datagram, or `None` if none is queued.
-    pub fn receive<'a>(&self, buffer: &'a mut [u8]) -> Option<&'a [u8]> {
+    pub(super) fn receive<'a>(&self, buffer: &'a mut [u8]) -> Option<&'a [u8]> {
         self.0.recv(buffer).ok().map(|length| &buffer[..length])
     }
 
     /// Returns the next datagram and its source, or `None` if none is queued.
-    pub fn receive_from<'a>(&self, buffer: &'a mut [u8]) -> Option<(&'a [u8], SocketAddr)> {
+    pub(super) fn receive_from<'a>(&self, buffer: &'a mut [u8]) -> Option<(&'a [u8], SocketAddr)> {
         self.0.recv_from(buffer).ok().map(|(length, from)| (&buffer[..length], from))
     }
 }

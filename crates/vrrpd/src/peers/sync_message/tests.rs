@@ -1,7 +1,8 @@
+use lvs_core::addr::Family;
+use lvs_core::ipvs::connection::parse;
+use lvs_core::ipvs::table::{Server, Service, ServiceEntry};
+
 use super::*;
-use crate::addr::Family;
-use crate::ipvs::connection::parse;
-use crate::ipvs::table::{Server, Service, ServiceEntry};
 
 fn table(key: ServiceKey, server: &str, forward: Forward) -> Table {
     let mut entry = ServiceEntry::new(Service::new("rr", key.family()));
@@ -151,7 +152,7 @@ fn unusable_connections_are_omitted() {
     assert!(encode(&format!("{line} sip call-1"), Forward::Route).is_none());
 
     let key = ServiceKey::tcp("10.0.0.200".parse::<IpAddr>().unwrap(), 80);
-    let tunnel = Forward::Tunnel(crate::ipvs::table::Tunnel::Ipip);
+    let tunnel = Forward::Tunnel(lvs_core::ipvs::table::Tunnel::Ipip);
     let mixed = Servers::new(&table(key, "[2001:db8::3]:80", tunnel));
     let line = "TCP 0A000001 E5F2 0A0000C8 0050 2001:0db8:0000:0000:0000:0000:0000:0003 0050 ESTABLISHED 899";
     assert!(

@@ -8,21 +8,15 @@ mod handover_notice;
 mod refresh;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
-use crate::addr::Endpoint;
-use crate::ipvs::connection::Connection;
-use crate::ipvs::table::{Forward, Protocol, ServiceKey, Table};
+use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::connection::Connection;
+use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey, Table};
 
 pub use handover_notice::Notice;
-
 pub use refresh::Refresh;
-
-/// The default multicast group of the kernel's sync daemons.
-pub const GROUP: Ipv4Addr = Ipv4Addr::new(224, 0, 0, 81);
-/// The default UDP port of the kernel's sync daemons.
-pub const PORT: u16 = 8848;
 
 /// The size of the message header: reserved byte, sync ID, size, connection count, version and padding.
 const HEADER_BYTES: usize = 8;
