@@ -4,6 +4,7 @@
 
 mod command;
 mod connection_columns;
+mod parallel_lookup;
 mod reverse_dns;
 mod sort_order;
 mod table_columns;

@@ -11,9 +11,9 @@ use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::Protocol;
 use lvs_core::rule::{Numeric, Spelling};
 use lvs_core::sys::clock;
-use lvs_core::sys::resolver::batch::{Key, NamesByKey, names};
 use lvs_core::time::Time;
 
+use super::parallel_lookup::{Key, NamesByKey, names};
 use crate::ipvsadm::exit_status::ExitError;
 use crate::ipvsadm::program_name::ProgramName;
 use crate::output::print_error;

@@ -70,7 +70,7 @@ pub(super) fn addresses(name: &str) -> Vec<Ipv4Addr> {
 }
 
 /// Returns the name of an address. Blocks on the resolver.
-pub(super) fn host_name(addr: IpAddr) -> Option<String> {
+pub fn host_name(addr: IpAddr) -> Option<String> {
     let flags = libc::NI_NAMEREQD | libc::NI_NUMERICSERV;
     dns_lookup::getnameinfo(&SocketAddr::new(addr, 0), flags).ok().map(|(host, _)| host)
 }
@@ -94,7 +94,7 @@ pub fn port(name: &str, protocol: Protocol) -> Option<u16> {
 }
 
 /// Returns the service name of a port.
-pub(super) fn service_name(port: u16, protocol: Protocol) -> Option<String> {
+pub fn service_name(port: u16, protocol: Protocol) -> Option<String> {
     let _one = SERVICES.lock().ok()?;
     // SAFETY: the protocol is NUL-terminated; the answer is null or points to the buffer that the lock guards, and so
     // does the name in it.

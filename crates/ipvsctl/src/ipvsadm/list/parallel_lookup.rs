@@ -11,30 +11,31 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use crate::ipvs::table::Protocol;
-use crate::sys::clock;
-use crate::time::Time;
+use lvs_core::ipvs::table::Protocol;
+use lvs_core::sys::clock;
+use lvs_core::sys::resolver::{host_name, service_name};
+use lvs_core::time::Time;
 
 const MAX_THREADS: usize = 32;
 
 /// Lookup results by key. `None` means that the key has no name. Keys that timed out are absent.
-pub type NamesByKey<K> = HashMap<K, Option<String>>;
+pub(super) type NamesByKey<K> = HashMap<K, Option<String>>;
 
 /// A value that can be resolved to a name: an address, or a port with its protocol.
-pub trait Key: Copy + Eq + Hash + Send + 'static {
+pub(super) trait Key: Copy + Eq + Hash + Send + 'static {
     /// Looks up the name. This can block until the resolver times out.
     fn name(self) -> Option<String>;
 }
 
 impl Key for IpAddr {
     fn name(self) -> Option<String> {
-        super::lookup::host_name(self)
+        host_name(self)
     }
 }
 
 impl Key for (u16, Protocol) {
     fn name(self) -> Option<String> {
-        super::lookup::service_name(self.0, self.1)
+        service_name(self.0, self.1)
     }
 }
 
@@ -42,7 +43,7 @@ impl Key for (u16, Protocol) {
 ///
 /// # Errors
 /// No thread can be started.
-pub fn names<K: Key>(keys: &[K], deadline: Option<Time>) -> io::Result<NamesByKey<K>> {
+pub(super) fn names<K: Key>(keys: &[K], deadline: Option<Time>) -> io::Result<NamesByKey<K>> {
     let answers = start_lookups(keys)?;
     let next = || match deadline {
         None => answers.recv().ok(),
