@@ -5,7 +5,7 @@ use crate::ipvs::load::{self, Loaded, Ops, Stop};
 use crate::ipvs::plan::Op;
 use crate::ipvs::table::{ServiceKey, Table};
 
-/// Access to the IPVS table of one network namespace, implemented by the kernel client and by [`Fake`](super::fake::Fake).
+/// Access to the IPVS table of one network namespace, implemented by the kernel client and by a fake for tests.
 pub trait Ipvs {
     /// Reads the whole table.
     fn read(&mut self) -> Result<Table, IpvsError>;

@@ -3,6 +3,7 @@
 
 pub mod connection;
 pub mod error_messages;
+#[cfg(feature = "testing")]
 pub mod fake;
 mod interface;
 pub mod load;

@@ -7,14 +7,12 @@ pub(super) mod block_names;
 pub(super) mod field_binding;
 pub(super) mod global_defs;
 pub(super) mod health_check_keywords;
-mod man_page;
 pub(super) mod top_level_keywords;
 pub(super) mod tracking_keywords;
 mod types;
 pub(super) mod virtual_server_keywords;
 pub(super) mod vrrp_instance_keywords;
 
-pub use man_page::page;
 pub use top_level_keywords::{TOP, blocks};
 pub(crate) use top_level_keywords::{blocks_allowing, daemon_of};
 pub use types::{Block, Keyword, Status, Tool};

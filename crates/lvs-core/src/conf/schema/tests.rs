@@ -64,16 +64,3 @@ fn arguments(name: &str) -> &'static str {
         _ => "",
     }
 }
-
-#[test]
-fn man_page_matches_the_tables() {
-    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../man/lvs-keepalived.conf.5");
-    if std::env::var_os("LVS_UPDATE_GOLDEN").is_some() {
-        std::fs::write(&path, page()).unwrap();
-    }
-    let committed = std::fs::read_to_string(&path).unwrap();
-    assert!(
-        committed == page(),
-        "man/lvs-keepalived.conf.5 is out of date; regenerate it with LVS_UPDATE_GOLDEN=1 cargo test -p lvs-core"
-    );
-}

@@ -2,7 +2,7 @@
 
 use clap::{Command, CommandFactory, Parser};
 
-/// Test helper: returns the subcommands whose help has no example, and the examples that do not parse.
+/// Returns the subcommands whose help has no example, and the examples that do not parse.
 ///
 /// An example is a line of `after_help` that starts with the command name, after an optional `Example:`.
 pub fn bad_examples<C: CommandFactory + Parser>() -> Vec<String> {
@@ -23,7 +23,7 @@ fn bad_examples_of<C: Parser>(tool: &str, subcommand: &Command) -> Vec<String> {
     examples.into_iter().filter(wrong).map(str::to_owned).collect()
 }
 
-/// Test helper: returns the subcommands and long options that the mdoc manual page does not mention.
+/// Returns the subcommands and long options that the mdoc manual page does not mention.
 pub fn missing_in_manual<C: CommandFactory>(page: &str) -> Vec<String> {
     let words: Vec<&str> = page.split_whitespace().collect();
     // `status | metrics` and `-interface , -vrid` list several names after one macro.

@@ -1,21 +1,21 @@
-//! Generates lvs-keepalived.conf(5) from the keyword tables.
+//! Generates lvs-keepalived.conf(5) from the keyword tables, and compares it with the committed page.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
 
-use super::{Block, Keyword, Status, blocks};
+use lvs_core::conf::schema::{Block, Keyword, Status, blocks};
 
-const HEAD: &str = include_str!("man_page/head.mdoc");
-const TAIL: &str = include_str!("man_page/tail.mdoc");
+const HEAD: &str = include_str!("head.mdoc");
+const TAIL: &str = include_str!("tail.mdoc");
 
 /// Sample diagnostics. A test keeps them equal to the actual output of `check`.
 const BROKEN: [&str; 2] = [
-    include_str!("../../../../../examples/broken/misspelt.txt"),
-    include_str!("../../../../../examples/broken/same-vrid.txt"),
+    include_str!("../../../../examples/broken/misspelt.txt"),
+    include_str!("../../../../examples/broken/same-vrid.txt"),
 ];
 
 /// Returns the manual page in mdoc format.
-pub fn page() -> String {
+fn page() -> String {
     let mut out = HEAD.to_owned();
     let mut described = HashMap::new();
     blocks(&mut |path, block| section(&mut out, path, block, &mut described));
@@ -90,4 +90,17 @@ fn escape(text: &str) -> String {
     let text = text.replace('\\', "\\e").replace('-', "\\-");
     let protect = text.starts_with(['.', '\'']) || matches!(text.as_str(), "|" | "[" | "]");
     if protect { format!("\\&{text}") } else { text }
+}
+
+#[test]
+fn man_page_matches_the_tables() {
+    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../man/lvs-keepalived.conf.5");
+    if std::env::var_os("LVS_UPDATE_GOLDEN").is_some() {
+        std::fs::write(&path, page()).unwrap();
+    }
+    let committed = std::fs::read_to_string(&path).unwrap();
+    assert!(
+        committed == page(),
+        "man/lvs-keepalived.conf.5 is out of date; regenerate it with LVS_UPDATE_GOLDEN=1 cargo test -p lvs-core"
+    );
 }
