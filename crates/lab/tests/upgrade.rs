@@ -4,9 +4,14 @@
 //! directory below target/ and run `LVS_LAB_RELEASED=$PWD/target/DIR cargo test -p lab --test upgrade VERSION::`. The tests then
 //! start with those binaries and save their files in that directory. Recorded files are never edited.
 
+use std::mem::discriminant;
+use std::net::TcpStream;
+
 use lab::fixtures::tcpcheck_director::{self, Director, TCPCHECK, two_servers};
 use lab::fixtures::vrrp_routers::{FILE, VRRPD, file, holds, router};
 use lab::{Host, Lab, SECONDS, Signal, wait};
+use serde_json::Value;
+use vrrpd::record::{Entry, Event};
 
 /// Runs each listed scenario as a test against the files of one release.
 macro_rules! release {
@@ -22,7 +27,7 @@ macro_rules! release {
 
 release!(v0_1_0_ecd2b04:
     vrrpd_removes_leftovers_and_keeps_released_instances,
-    vrrpd_record_replays,
+    vrrpd_record_parses,
     tcpcheck_keeps_its_services_and_drains,
     ipvsctl_restores_the_weight_before_a_drain,
     rs_prep_restores_settings_and_extends_boot_files,
@@ -82,8 +87,32 @@ release!(v0_7_0: vrrpd_record_replays, tcpcheck_keeps_an_evacuation_and_undoes_r
 // Its other files are identical to those of the earlier releases.
 release!(v0_8_0: vrrpd_record_replays, tcpcheck_keeps_the_time_of_a_shared_drain);
 
-// Its other files are identical to those of the earlier releases.
-release!(v0_9_0: vrrpd_record_replays, tcpcheck_keeps_settings_names_and_a_borrowed_sysctl);
+release!(v0_9_0:
+    vrrpd_removes_leftovers_and_keeps_released_instances,
+    vrrpd_removes_static_leftovers,
+    vrrpd_record_replays,
+    vrrpd_restores_the_refresh_period,
+    vrrpd_follows_the_served_vips,
+    doctor_reports_a_failed_start,
+    tcpcheck_keeps_its_services_and_drains,
+    tcpcheck_keeps_manual_overrides,
+    tcpcheck_keeps_an_edited_service,
+    tcpcheck_withdraws_announced_vips,
+    tcpcheck_continues_a_killed_roll,
+    tcpcheck_keeps_an_evacuation_and_undoes_reset_after,
+    tcpcheck_ends_a_killed_evacuation,
+    tcpcheck_keeps_the_time_of_a_shared_drain,
+    tcpcheck_keeps_settings_names_and_a_borrowed_sysctl,
+    tcpcheck_notices_a_server_that_was_deleted_meanwhile,
+    tcpcheck_ends_the_pause_of_a_killed_sorting,
+    running_table_keeps_edits_failures_and_drains,
+    running_table_is_restored_after_a_clear,
+    ipvsctl_restores_the_weight_before_a_drain,
+    ipvsctl_undoes_the_adjustments_of_a_hashed_service,
+    state_of_an_earlier_boot_is_discarded,
+    rs_prep_restores_settings_and_extends_boot_files,
+    json_keeps_its_keys_and_types,
+);
 
 /// Returns the command line for the run before the upgrade. It uses the released binary if `LVS_LAB_RELEASED` is set,
 /// which is how that release's files are recorded.
@@ -94,7 +123,7 @@ fn pre_upgrade_command(line: &str) -> String {
 /// Replaces the file that the earlier run left at the shell pattern `location` with the release's file `name`.
 #[track_caller]
 fn use_released_file(release: &str, host: &Host, name: &str, location: &str) {
-    let location = host.ok(&["sh", "-c", &format!("ls {location}")]);
+    let location = host.ok(&["sh", "-c", &format!("ls -d {location}")]);
     let boot = host.read("/proc/sys/kernel/random/boot_id");
     let (location, boot) = (location.trim_end(), boot.trim_end());
     let netns = netns_in(location).unwrap_or("NETNS");
@@ -107,9 +136,9 @@ fn use_released_file(release: &str, host: &Host, name: &str, location: &str) {
     }
 }
 
-/// Gives `expire_nodest_conn` the value with which releases up to 0.8.0 have borrowed it.
-fn use_released_sysctl(host: &Host) {
-    host.ok("sysctl -w net.ipv4.vs.expire_nodest_conn=1");
+/// Returns true if the release borrows a sysctl with the value 1, and a roll creates no marker for it.
+fn borrows_with_1(release: &str) -> bool {
+    ["v0_3_0_8c8b660a", "v0_7_0"].contains(&release)
 }
 
 /// Returns the name of the network namespace in a path such as /run/lvs/rules-net-7.json.
@@ -158,6 +187,12 @@ fn vrrpd_record_replays(release: &str) {
     let done = vrrpd::record::replay(&released(release, "record.jsonl"))
         .expect("the replay makes the recorded decisions");
     assert!(done.routers == 2 && done.changes >= 5, "{done:?}");
+}
+
+fn vrrpd_record_parses(release: &str) {
+    let text = released(release, "record.jsonl");
+    let entries = text.lines().map(|line| serde_json::from_str::<Entry>(line).expect(line));
+    assert_eq!(entries.filter(|entry| matches!(entry.event, Event::New { .. })).count(), 2);
 }
 
 fn tcpcheck_keeps_its_services_and_drains(release: &str) {
@@ -306,8 +341,10 @@ fn tcpcheck_continues_a_killed_roll(release: &str) {
     let roll = host.run(&pre_upgrade_command("tcpcheck roll 10.0.0.1 -- /etc/update"));
     assert_ne!(sysctl(), "0\n", "{roll}");
     watch.kill();
-    use_released_sysctl(host);
-    host.ok(&["sh", "-c", "rm -f /run/lvs/tcpcheck-*.reset"]);
+    if borrows_with_1(release) {
+        host.ok("sysctl -w net.ipv4.vs.expire_nodest_conn=1");
+        host.ok(&["sh", "-c", "rm -f /run/lvs/tcpcheck-*.reset"]);
+    }
     use_released_file(release, host, "tcpcheck-roll.json", "/run/lvs/tcpcheck-*.json");
     use_released_file(release, host, "roll-sysctls.json", "/run/lvs/tcpcheck-*.roll");
 
@@ -330,7 +367,9 @@ fn tcpcheck_keeps_an_evacuation_and_undoes_reset_after(release: &str) {
     host.ok(&pre_upgrade_command("tcpcheck drain 10.0.0.1 --evacuate --wait 10s"));
     watch.kill();
     assert_ne!(sysctl(), "0\n");
-    use_released_sysctl(host);
+    if borrows_with_1(release) {
+        host.ok("sysctl -w net.ipv4.vs.expire_nodest_conn=1");
+    }
     use_released_file(release, host, "tcpcheck-evacuation.json", "/run/lvs/tcpcheck-*.json");
     use_released_file(release, host, "reset-marker", "/run/lvs/tcpcheck-*.reset");
 
@@ -348,7 +387,7 @@ fn tcpcheck_keeps_the_time_of_a_shared_drain(release: &str) {
     let _servers = [1001, 1002].map(|port| director.serve(port));
     let host = &director.host;
     let stamp_in = |text: &str| {
-        let state: serde_json::Value = serde_json::from_str(text).expect("a state file");
+        let state: Value = serde_json::from_str(text).expect("a state file");
         state["drain_stamps"]["10.0.0.1"].as_u64().expect("the time of the drain")
     };
     let saved = || host.ok(&["sh", "-c", "cat /run/lvs/tcpcheck-*.json"]);
@@ -461,4 +500,178 @@ fn tcpcheck_keeps_settings_names_and_a_borrowed_sysctl(release: &str) {
     wait(10 * SECONDS, "the unsaved weight and the restored sysctl", || {
         director.table().contains("10.0.0.1:1001 -m -w 5") && sysctl() == "0\n"
     });
+}
+
+const SINGLE_ROUTER: &str = "vrrpd --interface ens192 --vrid 51 --vip 10.0.0.100";
+
+fn vrrpd_restores_the_refresh_period(release: &str) {
+    let host = Director::new("").host;
+    let period = || host.ok("sysctl -n net.ipv4.vs.sync_refresh_period");
+    host.load_rules("-A -t 10.0.0.100:80 -s rr -p 600\n-a -t 10.0.0.100:80 -r 10.0.0.1:80 -g\n");
+    let daemon = host.spawn(&pre_upgrade_command(&format!("{SINGLE_ROUTER} --sync-connections")));
+    wait(10 * SECONDS, "the refresh period", || period() == "5\n");
+    daemon.kill();
+    use_released_file(release, &host, "sync-refresh-marker", "/run/vrrpd/sync-refresh-*");
+
+    let _daemon = host.spawn(SINGLE_ROUTER);
+    wait(10 * SECONDS, "the restored refresh period", || period() == "0\n");
+}
+
+fn vrrpd_follows_the_served_vips(release: &str) {
+    let director = Director::new(&two_servers(""));
+    let _server = director.serve(1001);
+    let host = &director.host;
+    let watch = host.spawn(&pre_upgrade_command(TCPCHECK));
+    director.expect(&[1]);
+    watch.kill();
+    use_released_file(release, host, "served", "/run/lvs/served-*");
+
+    let daemon = host.spawn(&format!("{SINGLE_ROUTER} --follow-checks"));
+    wait(10 * SECONDS, "the VIP", || host.holds("10.0.0.100"));
+    let router = host.vrrpd_status().instances.remove(0);
+    assert_eq!(router.tracked[0].state.to_string(), "up", "{}", daemon.log());
+}
+
+fn doctor_reports_a_failed_start(release: &str) {
+    let host = Director::new("").host;
+    host.run(&pre_upgrade_command("vrrpd --config /etc/missing.conf"));
+    use_released_file(release, &host, "start.error", "/run/vrrpd/start-*.error");
+
+    let diagnosis = host.run("lvs-doctor --json");
+    assert!(diagnosis.stdout.contains("/etc/missing.conf"), "{diagnosis}");
+}
+
+fn tcpcheck_ends_a_killed_evacuation(release: &str) {
+    let director = Director::new(&RULES.replace("-s rr", "-s rr -p 600"));
+    let _servers = [1001, 1002, 1009].map(|port| director.serve(port));
+    let host = &director.host;
+    let sysctls =
+        || host.ok("sysctl -n net.ipv4.vs.expire_nodest_conn net.ipv4.vs.expire_quiescent_template");
+    host.ok("ip address add 10.0.0.100/24 dev ens192");
+    let watch = host.spawn(&pre_upgrade_command(WATCH_RULES));
+    watch.wait_for_line("watching", 5 * SECONDS);
+    // Port 81 has only the second server, so the evacuation waits for this connection.
+    let _client = host.on_net(|| TcpStream::connect("10.0.0.100:81").expect("a connection"));
+    host.ok(&pre_upgrade_command("ipvsctl -a -t 10.0.0.100:81 -r 10.0.0.1:1001 -m"));
+    let evacuation = host.spawn(&pre_upgrade_command("tcpcheck drain 10.0.0.2 --evacuate --wait 10m"));
+    wait(10 * SECONDS, "both sysctls", || sysctls() == "2\n2\n");
+    evacuation.wait_for_line("left:", 60 * SECONDS);
+    watch.kill();
+    evacuation.kill();
+    use_released_file(release, host, "evacuation-marker", "/run/lvs/tcpcheck-*.evacuation");
+    use_released_file(release, host, "evacuation-sysctls.json", "/run/lvs/tcpcheck-*.roll");
+    use_released_file(release, host, "unbind-marker", "/run/lvs/tcpcheck-*.unbind");
+
+    let _watch = host.spawn(WATCH_RULES);
+    wait(90 * SECONDS, "the restored sysctls", || sysctls() == "0\n0\n");
+}
+
+fn tcpcheck_notices_a_server_that_was_deleted_meanwhile(release: &str) {
+    let director = Director::new(&two_servers(""));
+    let _servers = [1001, 1002].map(|port| director.serve(port));
+    let host = &director.host;
+    let watch = host.spawn(&pre_upgrade_command(&format!("{TCPCHECK} --reset-after 30s")));
+    wait(10 * SECONDS, "the saved servers", || host.sh("grep 10.0.0.2 /run/lvs/*.servers").status == 0);
+    watch.kill();
+    use_released_file(release, host, "servers.json", "/run/lvs/tcpcheck-*.servers");
+
+    host.ok("ipvsadm -d -t 10.0.0.100:80 -r 10.0.0.2:80");
+    host.write(tcpcheck_director::FILE, &two_servers("").replace("10.0.0.2", "10.0.0.9"));
+    let _watch = director.watch("--reset-after 30s");
+    wait(60 * SECONDS, "the reset of its connections", || {
+        host.ok("sysctl -n net.ipv4.vs.expire_nodest_conn") != "0\n"
+    });
+}
+
+fn tcpcheck_ends_the_pause_of_a_killed_sorting(release: &str) {
+    const SYSCTL: &str = "/proc/sys/net/ipv4/vs/expire_nodest_conn";
+    let director = Director::new(&two_servers("").replace("lb_algo rr", "lb_algo mh"));
+    let (first, _second) = (director.serve(1001), director.serve(1002));
+    let host = &director.host;
+    host.ok("sysctl -w net.ipv4.vs.expire_nodest_conn=1");
+    // The second write would turn the sysctl on again.
+    let strace = format!("strace -o /dev/null -P {SYSCTL} -e trace=write -e inject=write:signal=KILL:when=2");
+    let watch = host.spawn(&format!("{strace} {} --announce vip0", pre_upgrade_command(TCPCHECK)));
+    director.expect(&[1, 2]);
+    first.kill();
+    director.expect(&[2]);
+    let _first = director.serve(1001);
+    wait(10 * SECONDS, "the kill", || !watch.running());
+    assert_eq!(host.read(SYSCTL), "0\n");
+    use_released_file(release, host, "sorting-marker", "/run/lvs/tcpcheck-*.sorting");
+
+    let _watch = director.watch("--announce vip0");
+    assert_eq!(host.read(SYSCTL), "1\n");
+}
+
+fn ipvsctl_undoes_the_adjustments_of_a_hashed_service(release: &str) {
+    let host = Director::new("").host;
+    host.load_rules(&RULES.replace("80 -s rr", "80 -s sh"));
+    let before = host.ok("ipvsadm -Sn");
+    host.ok(&pre_upgrade_command("ipvsctl drain 10.0.0.1"));
+    use_released_file(release, &host, "adjustments.json", "/run/lvs/drained-*/*adjustments.json");
+
+    host.ok("ipvsctl resume 10.0.0.1");
+    assert_eq!(host.ok("ipvsadm -Sn"), before);
+}
+
+fn state_of_an_earlier_boot_is_discarded(release: &str) {
+    const FIRST_USE: &str = "/run/lvs/.first-use-*.lock";
+    let host = Director::new("").host;
+    host.load_rules(RULES);
+    host.ok(&pre_upgrade_command("ipvsctl drain 10.0.0.1"));
+    use_released_file(release, &host, "first-use", FIRST_USE);
+
+    let boot = host.read("/proc/sys/kernel/random/boot_id");
+    host.ok(&["sh", "-c", &format!("sed -i s/{}/earlier/ {FIRST_USE}", boot.trim_end())]);
+    host.ok("ipvsctl drain 10.0.0.9");
+    let saved = host.ok("find /run/lvs -path *drained-*/*");
+    assert!(saved.contains("10.0.0.9:1009") && !saved.contains("10.0.0.1:1001"), "{saved}");
+}
+
+/// Returns true if `current` has each key of `released`, with a value of the same type.
+fn has_shape_of(released: &Value, current: &Value) -> bool {
+    match (released, current) {
+        (Value::Object(old), Value::Object(new)) => {
+            old.iter().all(|(key, value)| new.get(key).is_some_and(|found| has_shape_of(value, found)))
+        }
+        (Value::Array(old), Value::Array(new)) => {
+            old.iter().all(|entry| new.iter().any(|candidate| has_shape_of(entry, candidate)))
+        }
+        _ => discriminant(released) == discriminant(current),
+    }
+}
+
+/// Covers the JSON that only scripts read. The tests of lvs-protocol and lvs-apply cover the rest.
+fn json_keeps_its_keys_and_types(release: &str) {
+    let director = Director::new(RULES);
+    let _server = director.serve(1002);
+    let host = &director.host;
+    host.load_rules(&RULES.replace("80 -s rr", "80 -s sh").replace("-w 9", "-w 8"));
+    host.ok("ip address add 10.0.0.100/24 dev ens192");
+    let _client = host.on_net(|| TcpStream::connect("10.0.0.100:81").expect("a connection"));
+    host.write("/run/mistakes.conf", &(file(100, "priorty 1") + &two_servers("lb_algoo rr")));
+
+    for (name, line) in [
+        ("ipvsctl-list", "ipvsctl list --json"),
+        ("ipvsctl-connections", "ipvsctl connections --json"),
+        ("ipvsctl-diff", "ipvsctl diff --json /run/checks.conf"),
+        ("ipvsctl-export", "ipvsctl export -f json"),
+        ("ipvsctl-hash-check", "ipvsctl hash-check --json"),
+        ("ipvsctl-check", "ipvsctl check --format json /run/mistakes.conf"),
+        ("tcpcheck-once", "tcpcheck --json 10.0.0.1:1001 10.0.0.2:1002"),
+        ("tcpcheck-check", "tcpcheck check --json /run/mistakes.conf"),
+        ("tcpcheck-explain", "tcpcheck explain --json -f /run/checks.conf 10.0.0.2"),
+        ("vrrpd-check", "vrrpd check --json /run/mistakes.conf"),
+    ] {
+        let current = host.run(&pre_upgrade_command(line));
+        host.write("/run/output", &current.stdout);
+        use_released_file(release, host, &format!("{name}.json"), "/run/output");
+
+        let [old, new] = [&host.read("/run/output"), &current.stdout].map(|text| {
+            let documents = serde_json::Deserializer::from_str(text).into_iter::<Value>();
+            documents.collect::<Result<Value, _>>().expect(line)
+        });
+        assert!(old[0] != Value::Null && has_shape_of(&old, &new), "{line}: {old:#}\n{current}");
+    }
 }

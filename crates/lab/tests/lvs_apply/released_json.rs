@@ -133,9 +133,11 @@ fn v0_8_0() {
     reports_of_candidates_are_compatible("v0_8_0");
 }
 
-// Its other reports are identical to those of 0.8.0.
 #[test]
 fn v0_9_0() {
+    reports_are_compatible("v0_9_0");
+    strict_reports_are_compatible("v0_9_0");
+    reports_of_candidates_are_compatible("v0_9_0");
     report_of_a_dry_run_is_compatible("v0_9_0");
 }
 
