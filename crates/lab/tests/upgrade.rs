@@ -3,6 +3,8 @@
 //! tests/released/VERSION holds the files that the binaries of that version wrote. To record a release, put its binaries into a
 //! directory below target/ and run `LVS_LAB_RELEASED=$PWD/target/DIR cargo test -p lab --test upgrade VERSION::`. The tests then
 //! start with those binaries and save their files in that directory. Recorded files are never edited.
+//!
+//! The latest release has a complete set. An earlier one keeps only the files whose shape differs from that set.
 
 use std::mem::discriminant;
 use std::net::TcpStream;
@@ -12,6 +14,9 @@ use lab::fixtures::vrrp_routers::{FILE, VRRPD, file, holds, router};
 use lab::{Host, Lab, SECONDS, Signal, wait};
 use serde_json::Value;
 use vrrpd::record::{Entry, Event};
+
+/// The release that has a complete set of files.
+const LATEST: &str = "v0_9_0";
 
 /// Runs each listed scenario as a test against the files of one release.
 macro_rules! release {
@@ -29,63 +34,22 @@ release!(v0_1_0_ecd2b04:
     vrrpd_removes_leftovers_and_keeps_released_instances,
     vrrpd_record_parses,
     tcpcheck_keeps_its_services_and_drains,
-    ipvsctl_restores_the_weight_before_a_drain,
     rs_prep_restores_settings_and_extends_boot_files,
 );
 
 release!(v0_2_0_bfef0b3c:
-    vrrpd_removes_leftovers_and_keeps_released_instances,
     vrrpd_removes_static_leftovers,
-    vrrpd_record_replays,
-    tcpcheck_keeps_its_services_and_drains,
+    vrrpd_record_parses,
     tcpcheck_keeps_manual_overrides,
     tcpcheck_withdraws_announced_vips,
-    ipvsctl_restores_the_weight_before_a_drain,
-    rs_prep_restores_settings_and_extends_boot_files,
 );
 
-// Commit 4ef773bb. Its other files are identical to those of bfef0b3c.
-release!(v0_2_0: vrrpd_removes_leftovers_and_keeps_released_instances, vrrpd_record_replays);
+// Commit 4ef773bb.
+release!(v0_2_0: vrrpd_removes_leftovers_and_keeps_released_instances, vrrpd_record_parses);
 
-// Its other files are identical to those of bfef0b3c.
-release!(v0_3_0_f7a29162:
-    vrrpd_removes_leftovers_and_keeps_released_instances,
-    vrrpd_removes_static_leftovers,
-    vrrpd_record_replays,
-);
+release!(v0_3_0_8c8b660a: tcpcheck_continues_a_killed_roll);
 
-// Commit 8c8b660a. Its other files are identical to those of f7a29162 or bfef0b3c.
-release!(v0_3_0_8c8b660a:
-    vrrpd_record_replays,
-    tcpcheck_keeps_its_services_and_drains,
-    tcpcheck_keeps_manual_overrides,
-    tcpcheck_keeps_an_edited_service,
-    tcpcheck_withdraws_announced_vips,
-    tcpcheck_continues_a_killed_roll,
-    running_table_keeps_edits_failures_and_drains,
-    running_table_is_restored_after_a_clear,
-);
-
-// Its other files are identical to those of the earlier releases.
-release!(v0_3_0_fe7e0d47: vrrpd_record_replays);
-
-// Its other files are identical to those of the earlier releases.
-release!(v0_3_1_bb86acb5: vrrpd_record_replays);
-
-// Its other files are identical to those of the earlier releases.
-release!(v0_4_0_f70c41fb: vrrpd_record_replays);
-
-// Commit 8bdc1ff0. Its other files are identical to those of the earlier releases.
-release!(v0_5_0: vrrpd_record_replays);
-
-// Its other files are identical to those of the earlier releases.
-release!(v0_6_0: vrrpd_record_replays);
-
-// Its other files are identical to those of the earlier releases.
-release!(v0_7_0: vrrpd_record_replays, tcpcheck_keeps_an_evacuation_and_undoes_reset_after);
-
-// Its other files are identical to those of the earlier releases.
-release!(v0_8_0: vrrpd_record_replays, tcpcheck_keeps_the_time_of_a_shared_drain);
+release!(v0_7_0: tcpcheck_keeps_an_evacuation_and_undoes_reset_after);
 
 release!(v0_9_0:
     vrrpd_removes_leftovers_and_keeps_released_instances,
@@ -146,8 +110,10 @@ fn netns_in(path: &str) -> Option<&str> {
     path[path.find("net-")?..].split(['.', '/']).next()
 }
 
+/// Returns a file of the release, or else the one of [`LATEST`], which has the same shape.
 fn released(release: &str, name: &str) -> String {
-    std::fs::read_to_string(format!("tests/released/{release}/{name}")).expect("a recorded file")
+    let read = |release| std::fs::read_to_string(format!("tests/released/{release}/{name}"));
+    read(release).or_else(|_| read(LATEST)).expect("a recorded file")
 }
 
 fn vrrpd_removes_leftovers_and_keeps_released_instances(release: &str) {

@@ -11,6 +11,8 @@ use serde_json::{Value, json};
 use crate::cluster::Cluster;
 use crate::files::{BOTH_CANDIDATES, CANDIDATES, Files, NEW_VIP, Setup, VIP, edit};
 
+/// The latest release. Its reports have every key and code of the earlier ones.
+const RELEASE: &str = "v0_9_0";
 /// The keys whose strings are meant for programs.
 const STABLE_STRINGS: [&str; 4] = ["status", "kind", "code", "result"];
 
@@ -31,7 +33,7 @@ fn is_compatible(key: &str, released: &Value, current: &Value) -> bool {
 
 /// Runs lvs-apply, and compares its exit status and report with the release's run `name`.
 #[track_caller]
-fn compare(release: &str, host: &Host, options: &str, name: &str) {
+fn compare(host: &Host, options: &str, name: &str) {
     let run = |program: &str| {
         let output = host.run(&format!("{program} --json {options}"));
         let report: Value = serde_json::from_str(&output.stdout).expect("a JSON report");
@@ -43,102 +45,74 @@ fn compare(release: &str, host: &Host, options: &str, name: &str) {
         fs::write(format!("{dir}/{file}"), text).expect("a writable directory");
         return;
     }
-    let text = fs::read_to_string(format!("tests/released/{release}/{file}")).expect("a recorded file");
+    let text = fs::read_to_string(format!("tests/released/{RELEASE}/{file}")).expect("a recorded file");
     let released: Value = serde_json::from_str(&text).expect("recorded JSON");
     let current = run("lvs-apply");
     assert!(is_compatible("", &released, &current), "{file} has {released:#}\nbut the run gave {current:#}");
 }
 
-fn reports_are_compatible(release: &str) {
+#[test]
+fn reports_are_compatible() {
     let mut cluster = Cluster::boot(Files::new(Setup::Recommended));
     let host = &cluster.master.host.clone();
-    compare(release, host, "", "refused-stopped");
+    compare(host, "", "refused-stopped");
 
     cluster.start();
-    compare(release, host, "", "unchanged");
+    compare(host, "", "unchanged");
 
     edit(host, RULES_FILE, "-w 1", "-w one");
-    compare(release, host, "", "invalid");
+    compare(host, "", "invalid");
 
     cluster.files.with_health_page("/helthz").write(host);
-    compare(release, host, "", "refused-checks");
+    compare(host, "", "refused-checks");
     cluster.files.with_vips(&[1]).write(host);
-    compare(release, host, "", "refused-vip");
+    compare(host, "", "refused-vip");
     cluster.files.with_new_site().write(host);
-    compare(release, host, "", "refused-servers");
+    compare(host, "", "refused-servers");
 
     cluster.prepare_servers(NEW_VIP);
-    compare(release, host, "-n", "passed");
+    compare(host, "-n", "passed");
 
     cluster.add_server(3, &[VIP]);
     cluster.files.with_servers(&[1, 3]).write(host);
-    compare(release, host, "", "applied");
+    compare(host, "", "applied");
 }
 
-fn strict_reports_are_compatible(release: &str) {
+#[test]
+fn strict_reports_are_compatible() {
     let cluster = Cluster::running(Setup::Recommended);
     let host = &cluster.master.host;
-    compare(release, host, "--strict", "strict-unchanged");
+    compare(host, "--strict", "strict-unchanged");
 
     cluster.prepare_servers(NEW_VIP);
     cluster.files.with_new_site().write(host);
-    compare(release, host, "--strict", "strict-applied");
+    compare(host, "--strict", "strict-applied");
 
     cluster.files.write(host);
-    compare(release, host, "--strict", "strict-unconfirmed");
-    compare(release, host, "--strict --yes", "strict-confirmed");
+    compare(host, "--strict", "strict-unconfirmed");
+    compare(host, "--strict --yes", "strict-confirmed");
 
     cluster.servers[0].host.ok("sysctl net.ipv4.conf.all.arp_ignore=0 net.ipv4.conf.ens192.arp_ignore=0");
-    compare(release, host, "--strict", "strict-unhealthy");
+    compare(host, "--strict", "strict-unhealthy");
 }
 
-fn reports_of_candidates_are_compatible(release: &str) {
+#[test]
+fn reports_of_candidates_are_compatible() {
     let cluster = Cluster::running(Setup::Recommended);
     let host = &cluster.master.host;
     cluster.files.with_health_page("/helthz").write_to(host, CANDIDATES);
-    compare(release, host, BOTH_CANDIDATES, "candidates-refused");
+    compare(host, BOTH_CANDIDATES, "candidates-refused");
 
     cluster.files.with_health_page("/ready").write_to(host, CANDIDATES);
-    compare(release, host, BOTH_CANDIDATES, "candidates-applied");
+    compare(host, BOTH_CANDIDATES, "candidates-applied");
 }
 
-fn report_of_a_dry_run_is_compatible(release: &str) {
+#[test]
+fn report_of_a_dry_run_is_compatible() {
     let cluster = Cluster::running(Setup::Recommended);
     let host = &cluster.master.host;
     cluster.files.with_health_page("/ready").write_to(host, CANDIDATES);
-    compare(release, host, &format!("-n {BOTH_CANDIDATES}"), "candidates-passed");
-}
-
-#[test]
-fn v0_5_0() {
-    reports_are_compatible("v0_5_0");
-}
-
-#[test]
-fn v0_6_0() {
-    reports_are_compatible("v0_6_0");
-    strict_reports_are_compatible("v0_6_0");
-}
-
-#[test]
-fn v0_7_0() {
-    reports_are_compatible("v0_7_0");
-    strict_reports_are_compatible("v0_7_0");
-}
-
-#[test]
-fn v0_8_0() {
-    reports_are_compatible("v0_8_0");
-    strict_reports_are_compatible("v0_8_0");
-    reports_of_candidates_are_compatible("v0_8_0");
-}
-
-#[test]
-fn v0_9_0() {
-    reports_are_compatible("v0_9_0");
-    strict_reports_are_compatible("v0_9_0");
-    reports_of_candidates_are_compatible("v0_9_0");
-    report_of_a_dry_run_is_compatible("v0_9_0");
+    compare(host, &format!("-n {BOTH_CANDIDATES}"), "candidates-passed");
 }
 
 #[test]
