@@ -4,17 +4,10 @@ use lvs_core::addr::Family;
 use lvs_core::ipvs::connection;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::wire::{decode, encode};
-use lvs_core::nlattr::attrs;
 use lvs_core::rule::{Command, NoNames, parse};
 
 /// Decodes an IPVS netlink message body, and checks that a decoded service round-trips.
 pub fn netlink(body: &[u8]) {
-    for attr in attrs(body) {
-        let _ = (attr.u8(), attr.u16(), attr.be16(), attr.u32(), attr.u64(), attr.text());
-        attr.nested().for_each(|inner| {
-            let _ = inner.nested().count();
-        });
-    }
     if let Some(state) = decode::service(body) {
         let sent = Op::AddService(state.key, state.service);
         assert_eq!(read_service(&sent), Some(sent.clone()));
@@ -26,14 +19,8 @@ pub fn netlink(body: &[u8]) {
     let _ = (decode::daemon(body), decode::timeouts(body), decode::info(body));
 }
 
-fn bytes(op: &Op) -> Vec<u8> {
-    let mut buf = Vec::new();
-    encode::op(&mut buf, op);
-    buf
-}
-
 fn read_service(op: &Op) -> Option<Op> {
-    decode::service(&bytes(op)).map(|s| Op::AddService(s.key, s.service))
+    decode::service(&encode::op(op)).map(|s| Op::AddService(s.key, s.service))
 }
 
 /// Parses `ipvsadm -S` lines, and checks that each operation round-trips as text and can be encoded for netlink.
@@ -55,7 +42,7 @@ fn assert_round_trip(op: &Op) {
         Ok(Command::Op(read)) => assert_eq!(read.to_string(), line),
         other => panic!("{line}: {other:?}"),
     }
-    let _ = bytes(op);
+    let _ = encode::op(op);
     if matches!(op, Op::AddService(..)) {
         assert_eq!(read_service(op).as_ref(), Some(op), "{line}");
     }

@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use lvs_core::conf::schema::blocks;
-use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::wire::encode;
 use lvs_core::rule::{Command, NoNames, options, parse};
 use vrrpd::protocol::packet::{Auth, Packet, Version};
@@ -49,12 +48,7 @@ pub fn netlink_messages() -> Vec<Vec<u8>> {
     .concat();
     let commands = lines.lines().filter_map(|l| parse(l.split_ascii_whitespace(), &NoNames).ok());
     let ops = commands.filter_map(|c| if let Command::Op(op) = c { Some(op) } else { None });
-    let bytes = |op: Op| {
-        let mut buf = Vec::new();
-        encode::op(&mut buf, &op);
-        buf
-    };
-    ops.map(bytes).collect()
+    ops.map(|op| encode::op(&op)).collect()
 }
 
 /// Returns short prefixes of a recorded vrrpd failover.

@@ -1,180 +1,104 @@
-//! Netlink attribute encoding and zero-copy decoding, shared by IPVS and rtnetlink.
-//!
-//! Attributes are appended to the caller's buffer, so even a large table needs no allocation per attribute.
+//! Shorthands for building, serializing and parsing neli's netlink attributes and messages.
 
-/// Set in an attribute's type when attributes are nested in it.
-pub(crate) const NESTED: u16 = 0x8000;
-/// The type without the flags NESTED and NET_BYTEORDER.
-const TYPE_MASK: u16 = 0x3fff;
-/// The size of the length and type fields that precede the payload.
-const HEADER_BYTES: usize = 4;
+use std::fmt::Debug;
+use std::io::Cursor;
 
-fn padded(len: usize) -> usize {
-    (len + 3) & !3
+use neli::attr::Attribute;
+use neli::consts::genl::NlAttrType;
+use neli::consts::rtnl::RtaType;
+use neli::genl::{AttrType, Nlattr, NlattrBuilder};
+use neli::rtnl::{Rtattr, RtattrBuilder};
+use neli::types::{Buffer, GenlBuffer, RtBuffer};
+use neli::{FromBytesWithInput, Size, ToBytes};
+
+/// `NLA_F_NESTED`, which is set in the type of an attribute that contains attributes.
+pub const NESTED: u16 = 0x8000;
+/// Most requests fit, so that their buffer need not grow.
+const INITIAL_CAPACITY: usize = 256;
+
+/// Unwraps the result of one of neli's builders.
+///
+/// # Panics
+/// Panics if the builder lacks a required field, which never depends on input.
+pub fn built<T>(result: Result<T, impl Debug>) -> T {
+    result.expect("all required fields are set")
 }
 
-/// Appends an attribute with this payload, padded to four bytes.
-pub fn put(buf: &mut Vec<u8>, kind: u16, payload: &[u8]) {
-    header(buf, kind, payload.len());
-    buf.extend_from_slice(payload);
-    pad(buf);
+/// Builds an attribute of generic netlink or netfilter. A string gets a terminating NUL.
+pub fn attr<T: NlAttrType>(kind: T, payload: impl Size + ToBytes) -> Nlattr<T, Buffer> {
+    let kind = AttrType::from(kind.into());
+    built(NlattrBuilder::default().nla_type(kind).nla_payload(payload).build())
 }
 
-fn header(buf: &mut Vec<u8>, kind: u16, payload: usize) {
-    let [a, b] = u16::try_from(HEADER_BYTES + payload).unwrap_or(u16::MAX).to_ne_bytes();
-    let [c, d] = kind.to_ne_bytes();
-    buf.extend_from_slice(&[a, b, c, d]);
+/// Builds an attribute of generic netlink or netfilter that contains other attributes.
+pub fn nested<T: NlAttrType, U: NlAttrType>(
+    kind: T,
+    children: impl IntoIterator<Item = Nlattr<U, Buffer>>,
+) -> Nlattr<T, Buffer> {
+    attr(T::from(kind.into() | NESTED), GenlBuffer::from_iter(children))
 }
 
-fn pad(buf: &mut Vec<u8>) {
-    let missing = padded(buf.len()) - buf.len();
-    buf.extend_from_slice(&[0; 3][..missing]);
+/// Builds an rtnetlink attribute. A string gets a terminating NUL.
+pub fn rtattr<T: RtaType>(kind: T, payload: impl Size + ToBytes) -> Rtattr<T, Buffer> {
+    built(RtattrBuilder::default().rta_type(kind).rta_payload(payload).build())
 }
 
-/// Appends a number of `len` bytes with its header and padding in one write. Most attributes of a rule are numbers.
-fn put_number(buf: &mut Vec<u8>, kind: u16, len: u8, [e, f, g, h]: [u8; 4]) {
-    let [a, b] = (4 + u16::from(len)).to_ne_bytes();
-    let [c, d] = kind.to_ne_bytes();
-    buf.extend_from_slice(&[a, b, c, d, e, f, g, h]);
+/// Builds an rtnetlink attribute that contains other attributes.
+pub fn rtattr_nested<T: RtaType, U: RtaType>(
+    kind: T,
+    children: impl IntoIterator<Item = Rtattr<U, Buffer>>,
+) -> Rtattr<T, Buffer> {
+    rtattr(T::from(kind.into() | NESTED), RtBuffer::from_iter(children))
 }
 
-/// Appends a byte.
-pub(crate) fn put_u8(buf: &mut Vec<u8>, kind: u16, value: u8) {
-    put_number(buf, kind, 1, [value, 0, 0, 0]);
+/// Serializes a message or a list of attributes.
+pub fn serialize(value: &impl ToBytes) -> Vec<u8> {
+    let mut bytes = Cursor::new(Vec::with_capacity(INITIAL_CAPACITY));
+    value.to_bytes(&mut bytes).expect("writing to a Vec cannot fail");
+    bytes.into_inner()
 }
 
-/// Appends a 16-bit number in host order.
-pub(crate) fn put_u16(buf: &mut Vec<u8>, kind: u16, value: u16) {
-    let [a, b] = value.to_ne_bytes();
-    put_number(buf, kind, 2, [a, b, 0, 0]);
+/// Parses a message body or a list of attributes. Returns `None` if any part is truncated. Unknown types and flags are kept.
+pub fn parse<T: FromBytesWithInput<Input = usize>>(bytes: &[u8]) -> Option<T> {
+    T::from_bytes_with_input(&mut Cursor::new(bytes), bytes.len()).ok()
 }
 
-/// Appends a 16-bit number in network order.
-pub(crate) fn put_be16(buf: &mut Vec<u8>, kind: u16, value: u16) {
-    put_u16(buf, kind, value.to_be());
+/// Returns the payload of an attribute.
+pub fn payload<T>(attribute: &impl Attribute<T>) -> &[u8] {
+    attribute.payload().as_ref()
 }
 
-/// Appends a 32-bit number in host order.
-pub(crate) fn put_u32(buf: &mut Vec<u8>, kind: u16, value: u32) {
-    put_number(buf, kind, 4, value.to_ne_bytes());
-}
-
-/// Appends a NUL-terminated string attribute.
-pub fn put_str(buf: &mut Vec<u8>, kind: u16, text: &str) {
-    header(buf, kind, text.len() + 1);
-    buf.extend_from_slice(text.as_bytes());
-    buf.push(0);
-    pad(buf);
-}
-
-/// Appends a nested attribute whose contents are written by `fill`.
-pub(crate) fn nest(buf: &mut Vec<u8>, kind: u16, fill: impl FnOnce(&mut Vec<u8>)) {
-    let start = buf.len();
-    buf.extend_from_slice(&[0, 0]);
-    buf.extend_from_slice(&(kind | NESTED).to_ne_bytes());
-    fill(buf);
-    let len = u16::try_from(buf.len() - start).unwrap_or(u16::MAX);
-    buf[start..start + 2].copy_from_slice(&len.to_ne_bytes());
-}
-
-/// One attribute of a received message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Attr<'a> {
-    /// The type, without flags.
-    pub kind: u16,
-    /// The payload, without padding.
-    pub payload: &'a [u8],
-}
-
-impl<'a> Attr<'a> {
-    /// Returns the first byte of the payload, or `None` if it is empty.
-    pub fn u8(&self) -> Option<u8> {
-        self.payload.first().copied()
-    }
-
-    /// Reads a `u16` in host byte order. Returns `None` if the payload is too short.
-    pub fn u16(&self) -> Option<u16> {
-        self.payload.first_chunk().map(|b| u16::from_ne_bytes(*b))
-    }
-
-    /// Reads a `u16` in network byte order. Returns `None` if the payload is too short.
-    pub fn be16(&self) -> Option<u16> {
-        self.payload.first_chunk().map(|b| u16::from_be_bytes(*b))
-    }
-
-    /// Reads a `u32` in host byte order. Returns `None` if the payload is too short.
-    pub fn u32(&self) -> Option<u32> {
-        self.payload.first_chunk().map(|b| u32::from_ne_bytes(*b))
-    }
-
-    /// Reads a `u64` in host byte order. Returns `None` if the payload is too short.
-    pub fn u64(&self) -> Option<u64> {
-        self.payload.first_chunk().map(|b| u64::from_ne_bytes(*b))
-    }
-
-    /// Reads a string up to the first NUL. Returns `None` if it is not UTF-8.
-    pub fn text(&self) -> Option<&'a str> {
-        let end = self.payload.iter().position(|b| *b == 0).unwrap_or(self.payload.len());
-        std::str::from_utf8(&self.payload[..end]).ok()
-    }
-
-    /// The attributes nested in this one.
-    pub fn nested(&self) -> Attrs<'a> {
-        attrs(self.payload)
-    }
-}
-
-/// Iterates over the attributes in `bytes`, stopping at the first truncated one.
-pub fn attrs(bytes: &[u8]) -> Attrs<'_> {
-    Attrs { rest: bytes }
-}
-
-/// The iterator returned by [`attrs`].
-#[derive(Clone, Debug)]
-pub struct Attrs<'a> {
-    rest: &'a [u8],
-}
-
-impl<'a> Iterator for Attrs<'a> {
-    type Item = Attr<'a>;
-
-    fn next(&mut self) -> Option<Attr<'a>> {
-        let [l0, l1, k0, k1] = *self.rest.first_chunk()?;
-        let len = usize::from(u16::from_ne_bytes([l0, l1]));
-        let payload = self.rest.get(HEADER_BYTES..len)?;
-        self.rest = self.rest.get(padded(len)..).unwrap_or(&[]);
-        Some(Attr { kind: u16::from_ne_bytes([k0, k1]) & TYPE_MASK, payload })
-    }
+/// Reads a string up to the first NUL. Returns `None` if it is not UTF-8.
+///
+/// neli's own conversion to `String` panics on an empty payload.
+pub fn text<T>(attribute: &impl Attribute<T>) -> Option<&str> {
+    std::str::from_utf8(payload(attribute).split(|byte| *byte == 0).next()?).ok()
 }
 
 #[cfg(test)]
 mod tests {
-    use proptest::prelude::*;
-
     use super::*;
 
     #[test]
-    fn attributes_round_trip() {
-        let mut buf = Vec::new();
-        put_u8(&mut buf, 1, 7);
-        put_be16(&mut buf, 2, 443);
-        nest(&mut buf, 3, |b| {
-            put_u32(b, 1, 0xdead_beef);
-            put_str(b, 2, "wlc");
-        });
-        let all: Vec<_> = attrs(&buf).collect();
-        assert_eq!(all.iter().map(|a| a.kind).collect::<Vec<_>>(), [1, 2, 3]);
-        assert_eq!((all[0].u8(), all[1].be16()), (Some(7), Some(443)));
-        let inner: Vec<_> = all[2].nested().collect();
-        assert_eq!((inner[0].u32(), inner[1].text()), (Some(0xdead_beef), Some("wlc")));
+    #[cfg(target_endian = "little")]
+    fn nested_attributes_are_flagged_and_padded() {
+        let expected = [20, 0, 3, 0x80, 5, 0, 1, 0, 7, 0, 0, 0, 7, 0, 2, 0, b'r', b'r', 0, 0];
+        assert_eq!(serialize(&nested(3u16, [attr(1u16, 7u8), attr(2, "rr")])), expected);
+        assert_eq!(serialize(&rtattr_nested(3u16, [rtattr(1u16, 7u8), rtattr(2, "rr")])), expected);
     }
 
-    proptest! {
-        #[test]
-        fn arbitrary_bytes_do_not_panic(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
-            for a in attrs(&bytes) {
-                let _ = (a.u8(), a.u64(), a.text(), a.nested().count());
-            }
+    #[test]
+    fn truncated_attribute_is_rejected() {
+        let bytes = serialize(&attr(1u16, 7u32));
+        for len in 1..bytes.len() {
+            assert_eq!(parse::<GenlBuffer<u16, Buffer>>(&bytes[..len]), None);
         }
+    }
+
+    #[test]
+    fn text_ends_at_the_first_nul_or_with_the_payload() {
+        assert_eq!(text(&attr(1u16, *b"lo\0\0")), Some("lo"));
+        assert_eq!(text(&attr(1u16, *b"lo")), Some("lo"));
+        assert_eq!(text(&attr(1u16, ())), Some(""));
     }
 }

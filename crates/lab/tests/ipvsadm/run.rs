@@ -7,8 +7,8 @@ use std::process::{Command, Stdio};
 
 use lvs_core::ipvs::plan::{DaemonRole, Op, Timeouts};
 use lvs_core::rule::{self, NoNames};
-use lvs_core::sys::netlink::Netlink;
 use lvs_core::sys::netlink::ipvs::Client;
+use lvs_core::sys::rtnl::Rtnl;
 use nix::sched::{CloneFlags, unshare};
 
 use super::case_file::{Case, Line};
@@ -18,9 +18,8 @@ const USAGE_STATUS: i32 = 2;
 /// The beginnings of the other messages of ipvsadm and its scripts that are not refusals.
 const USAGE_PREFIXES: [&str; 5] = ["Try `", "-", "ipvsadm-save:", " ", "grep:"];
 
-/// RTM_NEWLINK with the flag IFF_UP for the interface with index 1: lo.
-const RTM_NEWLINK: u16 = 16;
-const LO_UP: [u8; 16] = [0, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0];
+/// The index of lo.
+const LOOPBACK: u32 = 1;
 
 /// An IPVS client for a fresh network namespace, used from the thread inside it.
 pub(crate) struct Kernel(Client);
@@ -30,8 +29,7 @@ impl Kernel {
     pub(crate) fn fresh<T: Send>(work: impl FnOnce(&mut Self) -> T + Send) -> T {
         let inside = || {
             unshare(CloneFlags::CLONE_NEWNET).expect("unshare succeeds (requires root)");
-            let mut route = Netlink::route().expect("rtnetlink");
-            route.request(RTM_NEWLINK, 0, &LO_UP).expect("lo comes up");
+            Rtnl::open().expect("rtnetlink").set_up(LOOPBACK, true).expect("lo comes up");
             work(&mut Self(Client::open().expect("IPVS")))
         };
         std::thread::scope(|s| s.spawn(inside).join()).unwrap_or_else(|e| std::panic::resume_unwind(e))

@@ -2,11 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use neli::consts::rtnl::Rta;
+use neli::types::{Buffer, RtBuffer};
+
 use super::entry::{Attributes, Entry, Hop, Id, Namespace, Object, Placement, Value};
 use super::uapi::{DST, FLOW, PRIORITY, SRC, fra, rta};
 use super::words::octets;
 use crate::addr::Family;
-use crate::nlattr;
+use crate::nlattr::{NESTED, rtattr, serialize};
 
 /// The size of `struct rtnexthop`.
 const HOP_HEADER_BYTES: usize = 8;
@@ -87,32 +90,32 @@ impl<E, F: FnMut(Namespace, &str) -> Result<u32, E>> Resolver<F> {
             Value::U8(id) => vec![self.byte(id)?],
             Value::U32(id) => self.number(id)?.to_ne_bytes().to_vec(),
             Value::Realms(from, to) => ((self.number(from)? << 16) | self.number(to)?).to_ne_bytes().to_vec(),
-            Value::Nested(attributes) => encode(&self.attributes(attributes)?),
+            Value::Nested(attributes) => serialize(&rtattrs(&self.attributes(attributes)?)),
         })
     }
 
     fn hop(&mut self, hop: &Hop) -> Result<Vec<u8>, E> {
         let mut attributes = self.attributes(&hop.attributes)?;
         let interface = attributes.remove(&rta::OIF).unwrap_or(vec![0; 4]);
-        let attributes = encode(&attributes);
+        let attributes = serialize(&rtattrs(&attributes));
         let len = u16::try_from(HOP_HEADER_BYTES + attributes.len()).unwrap_or(u16::MAX);
         Ok([&len.to_ne_bytes()[..], &[hop.flags, hop.extra_weight], &interface, &attributes].concat())
     }
 }
 
-fn encode(attributes: &BTreeMap<u16, Vec<u8>>) -> Vec<u8> {
-    let mut bytes = Vec::new();
+fn rtattrs(attributes: &BTreeMap<u16, Vec<u8>>) -> RtBuffer<Rta, Buffer> {
+    let mut attrs = RtBuffer::new();
     for (&kind, payload) in attributes {
         // The newer encapsulations require this flag. In a rule, the same number is an attribute of one byte.
-        let flag = if kind == rta::ENCAP && payload.len() > 1 { nlattr::NESTED } else { 0 };
-        nlattr::put(&mut bytes, kind | flag, payload);
+        let flag = if kind == rta::ENCAP && payload.len() > 1 { NESTED } else { 0 };
+        attrs.push(rtattr(Rta::from(kind | flag), payload.as_slice()));
     }
-    bytes
+    attrs
 }
 
 impl Resolved {
-    pub(crate) fn encode_attributes(&self) -> Vec<u8> {
-        encode(&self.attributes)
+    pub(crate) fn rtattrs(&self) -> RtBuffer<Rta, Buffer> {
+        rtattrs(&self.attributes)
     }
 
     /// Returns true if this is a rule, and `found` is the same rule as the kernel reports it.

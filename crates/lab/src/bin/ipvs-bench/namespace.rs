@@ -1,12 +1,11 @@
 //! Temporary network namespaces, each with an empty IPVS table.
 
 use anyhow::{Context, Result};
-use lvs_core::sys::netlink::Netlink;
+use lvs_core::sys::rtnl::Rtnl;
 use nix::sched::{CloneFlags, unshare};
 
-/// `RTM_NEWLINK` with `LO_UP` brings up lo (index 1). The kernel accepts no real server while lo is down.
-const RTM_NEWLINK: u16 = 16;
-const LO_UP: [u8; 16] = [0, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0];
+/// The index of lo. The kernel accepts no real server while lo is down.
+const LOOPBACK: u32 = 1;
 
 /// A network namespace with an empty table.
 pub(crate) struct Namespace;
@@ -16,7 +15,7 @@ impl Namespace {
     pub(crate) fn fresh<T: Send>(work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
         let inside = || {
             unshare(CloneFlags::CLONE_NEWNET).context("a network namespace (are we root?)")?;
-            Netlink::route()?.request(RTM_NEWLINK, 0, &LO_UP)?;
+            Rtnl::open()?.set_up(LOOPBACK, true)?;
             work()
         };
         let result =

@@ -5,7 +5,10 @@ use std::net::IpAddr;
 
 use anyhow::{Context, Result, bail};
 use lvs_core::addr::Prefix;
-use lvs_core::nlattr::{self, Attr};
+use lvs_core::nlattr::{parse, payload};
+use neli::attr::Attribute;
+use neli::rtnl::Rtattr;
+use neli::types::{Buffer, RtBuffer};
 use nix::libc::{
     AF_NETLINK, NLM_F_DUMP, NLM_F_REQUEST, NLMSG_DONE, NLMSG_ERROR, RT_TABLE_LOCAL, RTA_CACHEINFO, RTA_DST,
     RTA_GATEWAY, RTA_METRICS, RTA_MULTIPATH, RTA_OIF, RTA_PREF, RTA_PREFSRC, RTA_PRIORITY, RTA_TABLE,
@@ -28,10 +31,12 @@ const FRA_PROTOCOL: u16 = 21;
 /// The priorities of the rules for the tables local, main and default.
 const DEFAULT_PRIORITIES: [u32; 3] = [0, 32766, 32767];
 
+type Attr = Rtattr<u16, Buffer>;
+
 /// A route or a rule as the kernel sends it.
 struct Entry {
     header: [u8; ENTRY_HEADER_BYTES],
-    attributes: Vec<u8>,
+    attributes: RtBuffer<u16, Buffer>,
 }
 
 /// Returns the rules of all families in the current network namespace, without the kernel's default rules.
@@ -47,7 +52,7 @@ pub(super) fn rules() -> Result<Vec<Rule>> {
 pub(super) fn describe_rules() -> Result<Vec<(String, String)>> {
     let describe = |rule: &Entry| {
         let [_, to_length, from_length, .., action, _, _, _, _] = rule.header;
-        let attribute = |attribute: Attr<'_>| match attribute.kind {
+        let attribute = |attribute: &Attr| match *attribute.rta_type() {
             FRA_PRIORITY => String::new(),
             FRA_DST => format!(" to {}/{to_length}", value(attribute)),
             FRA_SRC => format!(" from {}/{from_length}", value(attribute)),
@@ -56,7 +61,7 @@ pub(super) fn describe_rules() -> Result<Vec<(String, String)>> {
             FRA_PROTOCOL => format!(" proto {}", number(attribute)),
             kind => format!(" #{kind} {}", number(attribute)),
         };
-        let attributes: String = nlattr::attrs(&rule.attributes).map(attribute).collect();
+        let attributes: String = rule.attributes.iter().map(attribute).collect();
         (rule.priority().to_string(), format!("action {action}{attributes}"))
     };
     Ok(added_rules()?.iter().map(describe).collect())
@@ -64,9 +69,9 @@ pub(super) fn describe_rules() -> Result<Vec<(String, String)>> {
 
 /// Returns the destination and a full description of each route outside the local table.
 pub(super) fn describe_routes(link_name: impl Fn(u32) -> String) -> Result<Vec<(String, String)>> {
-    let attribute = |attribute: Attr<'_>| match attribute.kind {
+    let attribute = |attribute: &Attr| match *attribute.rta_type() {
         RTA_DST | RTA_CACHEINFO => String::new(),
-        RTA_OIF => format!(" dev {}", link_name(attribute.u32().unwrap_or(0))),
+        RTA_OIF => format!(" dev {}", link_name(attribute.get_payload_as().unwrap_or(0))),
         RTA_GATEWAY => format!(" via {}", value(attribute)),
         RTA_PREFSRC => format!(" src {}", value(attribute)),
         RTA_PRIORITY => format!(" metric {}", number(attribute)),
@@ -80,33 +85,33 @@ pub(super) fn describe_routes(link_name: impl Fn(u32) -> String) -> Result<Vec<(
         let [_, length, _, _, _, protocol, scope, kind, ..] = route.header;
         let to =
             route.attribute(RTA_DST).map_or("default".to_owned(), |to| format!("{}/{length}", value(to)));
-        let attributes: String = nlattr::attrs(&route.attributes).map(attribute).collect();
+        let attributes: String = route.attributes.iter().map(attribute).collect();
         (to, format!("type {kind} scope {scope} proto {protocol}{attributes}"))
     };
     Ok(dump(RTM_GETROUTE)?.iter().filter(|route| route.header[4] != RT_TABLE_LOCAL).map(describe).collect())
 }
 
 impl Entry {
-    fn attribute(&self, kind: u16) -> Option<Attr<'_>> {
-        nlattr::attrs(&self.attributes).find(|attribute| attribute.kind == kind)
+    fn attribute(&self, kind: u16) -> Option<&Attr> {
+        self.attributes.iter().find(|attribute| *attribute.rta_type() == kind)
     }
 
     fn priority(&self) -> u32 {
-        self.attribute(FRA_PRIORITY).and_then(|attribute| attribute.u32()).unwrap_or(0)
+        self.attribute(FRA_PRIORITY).and_then(|attribute| attribute.get_payload_as().ok()).unwrap_or(0)
     }
 }
 
-fn address(attribute: Attr<'_>) -> Option<IpAddr> {
-    let ipv4 = <[u8; 4]>::try_from(attribute.payload).map(IpAddr::from);
-    ipv4.or_else(|_| <[u8; 16]>::try_from(attribute.payload).map(IpAddr::from)).ok()
+fn address(attribute: &Attr) -> Option<IpAddr> {
+    let ipv4 = <[u8; 4]>::try_from(payload(attribute)).map(IpAddr::from);
+    ipv4.or_else(|_| <[u8; 16]>::try_from(payload(attribute)).map(IpAddr::from)).ok()
 }
 
-fn value(attribute: Attr<'_>) -> String {
+fn value(attribute: &Attr) -> String {
     address(attribute).map_or_else(|| number(attribute), |address| address.to_string())
 }
 
-fn number(attribute: Attr<'_>) -> String {
-    match *attribute.payload {
+fn number(attribute: &Attr) -> String {
+    match *payload(attribute) {
         [byte] => byte.to_string(),
         [a, b, c, d] => u32::from_ne_bytes([a, b, c, d]).to_string(),
         ref bytes => format!("{bytes:x?}").replace(", ", "."),
@@ -137,7 +142,10 @@ fn dump(kind: u16) -> Result<Vec<Entry>> {
             }
             let body = rest.get(MESSAGE_HEADER_BYTES..length).and_then(<[u8]>::split_first_chunk);
             let (header, attributes) = body.context("truncated route or rule")?;
-            entries.push(Entry { header: *header, attributes: attributes.to_vec() });
+            entries.push(Entry {
+                header: *header,
+                attributes: parse(attributes).context("truncated attribute")?,
+            });
             rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
         }
     }

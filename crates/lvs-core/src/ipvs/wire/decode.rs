@@ -1,90 +1,69 @@
-//! Decodes IPVS netlink responses. Unknown attributes are ignored. A message without its identifying attributes decodes
-//! to `None`.
+//! Decodes the bodies of IPVS netlink responses, which start with the generic netlink header. Unknown attributes are ignored.
+//! A message without its identifying attributes decodes to `None`.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use neli::Header;
+use neli::attr::Attribute;
+use neli::genl::Genlmsghdr;
+
+use super::in_place;
 use crate::addr::{Endpoint, Family};
 use crate::ipvs::plan::{Daemon, DaemonRole, Timeouts};
 use crate::ipvs::table::{
     Forward, Protocol, Server, Service, ServiceFlags, ServiceKey, Tunnel, TunnelChecksum,
 };
-use crate::ipvs::wire::uapi::{daemon, dest, info, stats, svc, top};
+use crate::ipvs::wire::uapi::{
+    self, Command, CommandAttr, DaemonAttr, DestAttr, InfoAttr, ServiceAttr, stats,
+};
 use crate::ipvs::{Info, ServerState, ServiceState, Stats};
-use crate::nlattr::{Attr, attrs};
+use crate::nlattr::{parse, payload, text};
 
-/// Returns the first attribute of the given type in a message body.
-fn find(body: &[u8], kind: u16) -> Option<Attr<'_>> {
-    attrs(body).find(|a| a.kind == kind)
-}
+type Response<T = CommandAttr> = Genlmsghdr<Command, T>;
 
-/// Reads a service from a message of GET_SERVICE.
+/// Decodes a service from a GET_SERVICE response.
 pub fn service(body: &[u8]) -> Option<ServiceState> {
-    let raw = RawService::read(&find(body, top::SERVICE)?);
-    let family = Family::from_number(raw.family?)?;
-    let key = match raw.mark {
+    let response: Response = parse(body)?;
+    let outer = response.attrs().get_attr_handle();
+    let attrs = outer.get_nested_attributes(CommandAttr::Service).ok()?;
+    let number = |kind| attrs.get_attribute(kind)?.get_payload_as::<u32>().ok();
+    let short = |kind| attrs.get_attr_payload_as::<u16>(kind).ok();
+    let bytes = |kind| attrs.get_attribute(kind).map(payload);
+    let name = |kind| attrs.get_attribute(kind).and_then(text);
+
+    let family = Family::from_number(short(ServiceAttr::Af)?)?;
+    let key = match number(ServiceAttr::Fwmark) {
         Some(mark) => ServiceKey::Mark { mark, family },
         None => ServiceKey::Addr {
-            protocol: Protocol::from_number(raw.protocol?)?,
-            vip: Endpoint { addr: address(family, raw.addr?)?, port: raw.port? },
+            protocol: Protocol::from_number(short(ServiceAttr::Protocol)?)?,
+            vip: Endpoint {
+                addr: address(family, bytes(ServiceAttr::Addr)?)?,
+                port: u16::from_be(short(ServiceAttr::Port)?),
+            },
         },
     };
+    let flags = number(ServiceAttr::Flags).unwrap_or(0);
+    let netmask = number(ServiceAttr::Netmask).unwrap_or(0);
     let service = Service {
-        scheduler: raw.scheduler.unwrap_or_default().to_owned(),
-        flags: ServiceFlags(raw.flags & !(svc::F_PERSISTENT | svc::F_HASHED)),
-        persistence: (raw.flags & svc::F_PERSISTENT != 0).then_some(raw.timeout),
+        scheduler: name(ServiceAttr::SchedName).unwrap_or_default().to_owned(),
+        flags: ServiceFlags(flags & !(uapi::F_PERSISTENT | uapi::F_HASHED)),
+        persistence: (flags & uapi::F_PERSISTENT != 0).then(|| number(ServiceAttr::Timeout).unwrap_or(0)),
         netmask: match family {
-            Family::Inet => u32::from_be(raw.netmask),
-            Family::Inet6 => raw.netmask,
+            Family::Inet => u32::from_be(netmask),
+            Family::Inet6 => netmask,
         },
-        engine: raw.engine.filter(|e| !e.is_empty()).map(str::to_owned),
+        engine: name(ServiceAttr::PeName).filter(|e| !e.is_empty()).map(str::to_owned),
     };
-    Some(ServiceState { key, service, stats: read_stats(raw.stats64, raw.stats) })
-}
-
-#[derive(Default)]
-struct RawService<'a> {
-    family: Option<u16>,
-    protocol: Option<u16>,
-    addr: Option<&'a [u8]>,
-    port: Option<u16>,
-    mark: Option<u32>,
-    scheduler: Option<&'a str>,
-    flags: u32,
-    timeout: u32,
-    netmask: u32,
-    engine: Option<&'a str>,
-    stats: Option<Attr<'a>>,
-    stats64: Option<Attr<'a>>,
-}
-
-impl<'a> RawService<'a> {
-    fn read(attr: &Attr<'a>) -> Self {
-        let mut raw = Self::default();
-        for a in attr.nested() {
-            match a.kind {
-                svc::AF => raw.family = a.u16(),
-                svc::PROTOCOL => raw.protocol = a.u16(),
-                svc::ADDR => raw.addr = Some(a.payload),
-                svc::PORT => raw.port = a.be16(),
-                svc::FWMARK => raw.mark = a.u32(),
-                svc::SCHED_NAME => raw.scheduler = a.text(),
-                svc::FLAGS => raw.flags = a.u32().unwrap_or(0),
-                svc::TIMEOUT => raw.timeout = a.u32().unwrap_or(0),
-                svc::NETMASK => raw.netmask = a.u32().unwrap_or(0),
-                svc::PE_NAME => raw.engine = a.text(),
-                svc::STATS => raw.stats = Some(a),
-                svc::STATS64 => raw.stats64 = Some(a),
-                _ => {}
-            }
-        }
-        raw
-    }
+    let stats = read_stats(bytes(ServiceAttr::Stats64), bytes(ServiceAttr::Stats));
+    Some(ServiceState { key, service, stats })
 }
 
 /// Decodes a real server from a GET_DEST response. `family` is the service's family, used if the kernel omits the
 /// server's.
 pub fn server(body: &[u8], family: Family) -> Option<ServerState> {
-    let raw = RawServer::read(&find(body, top::DEST)?);
+    let mut attrs = in_place::attrs::<CommandAttr>(body.get(<Response>::header_size()..)?);
+    let (_, dest) = attrs.find(|(kind, _)| *kind == CommandAttr::Dest)?;
+    let raw = RawServer::read(dest);
     let family = raw.family.map_or(Some(family), Family::from_number)?;
     let endpoint = Endpoint { addr: address(family, raw.addr?)?, port: raw.port? };
     let server = Server {
@@ -116,31 +95,32 @@ struct RawServer<'a> {
     inactive: u32,
     persistent: u32,
     tunnel: (u8, u16, u16),
-    stats: Option<Attr<'a>>,
-    stats64: Option<Attr<'a>>,
+    stats: Option<&'a [u8]>,
+    stats64: Option<&'a [u8]>,
 }
 
 impl<'a> RawServer<'a> {
-    fn read(attr: &Attr<'a>) -> Self {
+    fn read(attrs: &'a [u8]) -> Self {
         let mut raw = Self::default();
-        for a in attr.nested() {
-            let number = || a.u32().unwrap_or(0);
-            match a.kind {
-                dest::ADDR_FAMILY => raw.family = a.u16(),
-                dest::ADDR => raw.addr = Some(a.payload),
-                dest::PORT => raw.port = a.be16(),
-                dest::FWD_METHOD => raw.method = number(),
-                dest::WEIGHT => raw.weight = number(),
-                dest::U_THRESH => raw.upper = number(),
-                dest::L_THRESH => raw.lower = number(),
-                dest::ACTIVE_CONNS => raw.active = number(),
-                dest::INACT_CONNS => raw.inactive = number(),
-                dest::PERSIST_CONNS => raw.persistent = number(),
-                dest::TUN_TYPE => raw.tunnel.0 = a.u8().unwrap_or(0),
-                dest::TUN_PORT => raw.tunnel.1 = a.be16().unwrap_or(0),
-                dest::TUN_FLAGS => raw.tunnel.2 = a.u16().unwrap_or(0),
-                dest::STATS => raw.stats = Some(a),
-                dest::STATS64 => raw.stats64 = Some(a),
+        for (kind, payload) in in_place::attrs(attrs) {
+            let number = || payload.first_chunk().copied().map_or(0, u32::from_ne_bytes);
+            let short = || payload.first_chunk().copied().map(u16::from_ne_bytes);
+            match kind {
+                DestAttr::AddrFamily => raw.family = short(),
+                DestAttr::Addr => raw.addr = Some(payload),
+                DestAttr::Port => raw.port = short().map(u16::from_be),
+                DestAttr::FwdMethod => raw.method = number(),
+                DestAttr::Weight => raw.weight = number(),
+                DestAttr::UThresh => raw.upper = number(),
+                DestAttr::LThresh => raw.lower = number(),
+                DestAttr::ActiveConns => raw.active = number(),
+                DestAttr::InactConns => raw.inactive = number(),
+                DestAttr::PersistConns => raw.persistent = number(),
+                DestAttr::TunType => raw.tunnel.0 = payload.first().copied().unwrap_or(0),
+                DestAttr::TunPort => raw.tunnel.1 = short().map_or(0, u16::from_be),
+                DestAttr::TunFlags => raw.tunnel.2 = short().unwrap_or(0),
+                DestAttr::Stats => raw.stats = Some(payload),
+                DestAttr::Stats64 => raw.stats64 = Some(payload),
                 _ => {}
             }
         }
@@ -154,7 +134,7 @@ fn forward(method: u32, (kind, port, flags): (u8, u16, u16)) -> Option<Forward> 
         2 => TunnelChecksum::Remote,
         _ => TunnelChecksum::None,
     };
-    Some(match method & dest::FWD_MASK {
+    Some(match method & uapi::FWD_MASK {
         0 => Forward::Masq,
         1 => Forward::Local,
         2 => Forward::Tunnel(match kind {
@@ -169,12 +149,13 @@ fn forward(method: u32, (kind, port, flags): (u8, u16, u16)) -> Option<Forward> 
 }
 
 /// Decodes the 64-bit counters if the kernel sent them, otherwise the 32-bit ones.
-fn read_stats(wide: Option<Attr<'_>>, narrow: Option<Attr<'_>>) -> Stats {
+fn read_stats(wide: Option<&[u8]>, narrow: Option<&[u8]>) -> Stats {
     let mut out = Stats::default();
-    for a in wide.or(narrow).iter().flat_map(Attr::nested) {
-        if (stats::CONNS..=stats::OUTBPS).contains(&a.kind) {
-            let value = a.u64().or(a.u32().map(u64::from)).unwrap_or(0);
-            out.set(usize::from(a.kind - stats::CONNS), value);
+    for (kind, payload) in in_place::attrs::<u16>(wide.or(narrow).unwrap_or_default()) {
+        if (stats::CONNS..=stats::OUTBPS).contains(&kind) {
+            let narrow = || payload.first_chunk().copied().map_or(0, u32::from_ne_bytes).into();
+            let value = payload.first_chunk().copied().map_or_else(narrow, u64::from_ne_bytes);
+            out.set(usize::from(kind - stats::CONNS), value);
         }
     }
     out
@@ -187,45 +168,44 @@ fn address(family: Family, bytes: &[u8]) -> Option<IpAddr> {
     }
 }
 
-/// Reads a sync daemon from a message of GET_DAEMON.
+/// Decodes a sync daemon from a GET_DAEMON response.
 pub fn daemon(body: &[u8]) -> Option<Daemon> {
-    let mut role = None;
-    let mut d = Daemon::default();
-    for a in find(body, top::DAEMON)?.nested() {
-        match a.kind {
-            daemon::STATE => role = a.u32(),
-            daemon::MCAST_IFN => a.text().unwrap_or_default().clone_into(&mut d.interface),
-            daemon::SYNC_ID => d.sync_id = a.u32().unwrap_or(0),
-            daemon::SYNC_MAXLEN => d.max_len = a.u16().unwrap_or(0),
-            daemon::MCAST_GROUP => d.group = address(Family::Inet, a.payload),
-            daemon::MCAST_GROUP6 => d.group = address(Family::Inet6, a.payload),
-            daemon::MCAST_PORT => d.port = a.u16().unwrap_or(0),
-            daemon::MCAST_TTL => d.ttl = a.u8().unwrap_or(0),
-            _ => {}
-        }
-    }
-    d.role = match role? {
-        1 => DaemonRole::Master,
-        2 => DaemonRole::Backup,
-        _ => return None,
-    };
-    Some(d)
+    let response: Response = parse(body)?;
+    let outer = response.attrs().get_attr_handle();
+    let attrs = outer.get_nested_attributes(CommandAttr::Daemon).ok()?;
+    let group = |kind, family| address(family, payload(attrs.get_attribute(kind)?));
+    Some(Daemon {
+        role: match attrs.get_attr_payload_as::<u32>(DaemonAttr::State).ok()? {
+            1 => DaemonRole::Master,
+            2 => DaemonRole::Backup,
+            _ => return None,
+        },
+        interface: attrs.get_attribute(DaemonAttr::McastIfn).and_then(text).unwrap_or_default().to_owned(),
+        sync_id: attrs.get_attr_payload_as(DaemonAttr::SyncId).unwrap_or(0),
+        max_len: attrs.get_attr_payload_as(DaemonAttr::SyncMaxlen).unwrap_or(0),
+        group: group(DaemonAttr::McastGroup, Family::Inet).or(group(DaemonAttr::McastGroup6, Family::Inet6)),
+        port: attrs.get_attr_payload_as(DaemonAttr::McastPort).unwrap_or(0),
+        ttl: attrs.get_attr_payload_as(DaemonAttr::McastTtl).unwrap_or(0),
+    })
 }
 
 /// Decodes the timeouts from a GET_CONFIG response.
 pub fn timeouts(body: &[u8]) -> Option<Timeouts> {
-    let read = |kind| find(body, kind).and_then(|a| a.u32());
+    let response: Response = parse(body)?;
+    let attrs = response.attrs().get_attr_handle();
     Some(Timeouts {
-        tcp: read(top::TIMEOUT_TCP)?,
-        tcp_fin: read(top::TIMEOUT_TCP_FIN)?,
-        udp: read(top::TIMEOUT_UDP)?,
+        tcp: attrs.get_attr_payload_as(CommandAttr::TimeoutTcp).ok()?,
+        tcp_fin: attrs.get_attr_payload_as(CommandAttr::TimeoutTcpFin).ok()?,
+        udp: attrs.get_attr_payload_as(CommandAttr::TimeoutUdp).ok()?,
     })
 }
 
 /// Decodes the version and connection table size from a GET_INFO response.
 pub fn info(body: &[u8]) -> Option<Info> {
-    let version = find(body, info::VERSION)?.u32()?;
-    let connection_table_size = find(body, info::CONN_TAB_SIZE)?.u32()?;
+    let response: Response<InfoAttr> = parse(body)?;
+    let attrs = response.attrs().get_attr_handle();
+    let version: u32 = attrs.get_attr_payload_as(InfoAttr::Version).ok()?;
+    let connection_table_size = attrs.get_attr_payload_as(InfoAttr::ConnTabSize).ok()?;
     Some(Info {
         version: [(version >> 16) as u8, (version >> 8) as u8, version as u8],
         connection_table_size,

@@ -1,128 +1,125 @@
-//! Encodes IPVS netlink requests into the caller's buffer, without further allocation.
+//! Encodes IPVS netlink requests. Each function returns a message body, which starts with the generic netlink header.
 
 use std::net::IpAddr;
 
+use neli::genl::{GenlmsghdrBuilder, Nlattr};
+use neli::types::Buffer;
+
+use super::in_place::{nest, put};
 use crate::addr::{Endpoint, Family};
 use crate::ipvs::plan::{Daemon, DaemonRole, Op, Timeouts};
 use crate::ipvs::table::{Forward, Server, Service, ServiceKey, Tunnel, TunnelChecksum};
-use crate::ipvs::wire::uapi::{cmd, daemon, dest, svc, top};
-use crate::nlattr::{nest, put, put_be16, put_str, put_u8, put_u16, put_u32};
+use crate::ipvs::wire::uapi::{self, Command, CommandAttr, DaemonAttr, DestAttr, ServiceAttr};
+use crate::nlattr::{attr, built, nested, serialize};
 
-/// Returns the generic netlink command number of an operation.
-pub fn command(op: &Op) -> u8 {
+/// Encodes the request for an operation.
+pub fn op(op: &Op) -> Vec<u8> {
     match op {
-        Op::AddService(..) => cmd::NEW_SERVICE,
-        Op::EditService(..) => cmd::SET_SERVICE,
-        Op::DelService(_) => cmd::DEL_SERVICE,
-        Op::AddServer(..) => cmd::NEW_DEST,
-        Op::EditServer(..) => cmd::SET_DEST,
-        Op::DelServer(..) => cmd::DEL_DEST,
-        Op::Flush => cmd::FLUSH,
-        Op::Zero(_) => cmd::ZERO,
-        Op::SetTimeouts(_) => cmd::SET_CONFIG,
-        Op::StartDaemon(_) => cmd::NEW_DAEMON,
-        Op::StopDaemon(..) => cmd::DEL_DAEMON,
+        Op::AddService(key, settings) => message(Command::NewService, [service(key, Some(settings))]),
+        Op::EditService(key, settings) => message(Command::SetService, [service(key, Some(settings))]),
+        Op::DelService(key) => request(Command::DelService, Some(key)),
+        Op::AddServer(key, endpoint, server) => server_message(Command::NewDest, key, endpoint, Some(server)),
+        Op::EditServer(key, endpoint, server) => {
+            server_message(Command::SetDest, key, endpoint, Some(server))
+        }
+        Op::DelServer(key, endpoint) => server_message(Command::DelDest, key, endpoint, None),
+        Op::Flush => request(Command::Flush, None),
+        Op::Zero(key) => request(Command::Zero, key.as_ref()),
+        Op::SetTimeouts(values) => message(Command::SetConfig, timeouts(*values)),
+        Op::StartDaemon(settings) => message(Command::NewDaemon, [daemon(settings)]),
+        Op::StopDaemon(role, sync_id) => {
+            let attrs = [attr(DaemonAttr::State, role_number(*role)), attr(DaemonAttr::SyncId, *sync_id)];
+            message(Command::DelDaemon, [nested(CommandAttr::Daemon, attrs)])
+        }
     }
 }
 
-/// Appends the attributes of an operation.
-pub fn op(buf: &mut Vec<u8>, op: &Op) {
-    match op {
-        Op::AddService(key, service) | Op::EditService(key, service) => {
-            nest(buf, top::SERVICE, |b| {
-                put_key(b, key);
-                put_service(b, key.family(), service);
-            });
-        }
-        Op::DelService(key) | Op::Zero(Some(key)) => self::key(buf, key),
-        Op::AddServer(key, endpoint, server) | Op::EditServer(key, endpoint, server) => {
-            self::key(buf, key);
-            nest(buf, top::DEST, |b| {
-                put_endpoint(b, endpoint);
-                put_server(b, server);
-            });
-        }
-        Op::DelServer(key, endpoint) => {
-            self::key(buf, key);
-            nest(buf, top::DEST, |b| put_endpoint(b, endpoint));
-        }
-        Op::Flush | Op::Zero(None) => {}
-        Op::SetTimeouts(timeouts) => put_timeouts(buf, *timeouts),
-        Op::StartDaemon(d) => nest(buf, top::DAEMON, |b| put_daemon(b, d)),
-        Op::StopDaemon(role, sync_id) => nest(buf, top::DAEMON, |b| {
-            put_u32(b, daemon::STATE, role_number(*role));
-            put_u32(b, daemon::SYNC_ID, *sync_id);
-        }),
-    }
+/// Encodes a request that has no argument other than an optional service.
+pub fn request(command: Command, key: Option<&ServiceKey>) -> Vec<u8> {
+    message(command, key.map(|key| service(key, None)))
 }
 
-/// Appends the attribute that identifies a service, as in GET_SERVICE and GET_DEST requests.
-pub fn key(buf: &mut Vec<u8>, key: &ServiceKey) {
-    nest(buf, top::SERVICE, |b| put_key(b, key));
+fn message(command: Command, attrs: impl IntoIterator<Item = Nlattr<CommandAttr, Buffer>>) -> Vec<u8> {
+    let message = GenlmsghdrBuilder::default().cmd(command).version(uapi::VERSION);
+    serialize(&built(message.attrs(attrs.into_iter().collect()).build()))
 }
 
-fn put_key(buf: &mut Vec<u8>, key: &ServiceKey) {
-    put_u16(buf, svc::AF, key.family().number());
+/// Calls `each` with the type and payload of the attributes that identify a service.
+fn key_attrs(key: &ServiceKey, mut each: impl FnMut(ServiceAttr, &[u8])) {
+    each(ServiceAttr::Af, &key.family().number().to_ne_bytes());
     match key {
         ServiceKey::Addr { protocol, vip } => {
-            put_u16(buf, svc::PROTOCOL, protocol.number());
-            put_addr(buf, svc::ADDR, vip.addr);
-            put_be16(buf, svc::PORT, vip.port);
+            each(ServiceAttr::Protocol, &protocol.number().to_ne_bytes());
+            each(ServiceAttr::Addr, &padded_address(vip.addr));
+            each(ServiceAttr::Port, &vip.port.to_be_bytes());
         }
-        ServiceKey::Mark { mark, .. } => put_u32(buf, svc::FWMARK, *mark),
+        ServiceKey::Mark { mark, .. } => each(ServiceAttr::Fwmark, &mark.to_ne_bytes()),
     }
 }
 
-/// Appends an address padded to 16 bytes, which the kernel copies regardless of the family.
-fn put_addr(buf: &mut Vec<u8>, kind: u16, addr: IpAddr) {
+/// Pads an address to 16 bytes, which the kernel copies regardless of the family.
+fn padded_address(addr: IpAddr) -> [u8; 16] {
     match addr {
         IpAddr::V4(a) => {
             let mut bytes = [0; 16];
             bytes[..4].copy_from_slice(&a.octets());
-            put(buf, kind, &bytes);
+            bytes
         }
-        IpAddr::V6(a) => put(buf, kind, &a.octets()),
+        IpAddr::V6(a) => a.octets(),
     }
 }
 
-fn put_service(buf: &mut Vec<u8>, family: Family, service: &Service) {
-    put_str(buf, svc::SCHED_NAME, &service.scheduler);
-    if let Some(engine) = &service.engine {
-        put_str(buf, svc::PE_NAME, engine);
+fn service(key: &ServiceKey, settings: Option<&Service>) -> Nlattr<CommandAttr, Buffer> {
+    let mut attrs = Vec::new();
+    key_attrs(key, |kind, payload| attrs.push(attr(kind, payload)));
+    if let Some(service) = settings {
+        attrs.push(attr(ServiceAttr::SchedName, service.scheduler.as_str()));
+        attrs.extend(service.engine.as_deref().map(|engine| attr(ServiceAttr::PeName, engine)));
+        let persistent = if service.persistence.is_some() { uapi::F_PERSISTENT } else { 0 };
+        // The mask covers all flags, so an edit clears those that it does not set.
+        attrs.push(attr(ServiceAttr::Flags, vec![service.flags.0 | persistent, u32::MAX]));
+        attrs.push(attr(ServiceAttr::Timeout, service.persistence.unwrap_or(0)));
+        attrs.push(match key.family() {
+            Family::Inet => attr(ServiceAttr::Netmask, service.netmask.to_be()),
+            Family::Inet6 => attr(ServiceAttr::Netmask, service.netmask),
+        });
     }
-    let persistent = if service.persistence.is_some() { svc::F_PERSISTENT } else { 0 };
-    let mut flags = [0; 8];
-    flags[..4].copy_from_slice(&(service.flags.0 | persistent).to_ne_bytes());
-    // The mask covers all flags, so an edit clears those that it does not set.
-    flags[4..].copy_from_slice(&u32::MAX.to_ne_bytes());
-    put(buf, svc::FLAGS, &flags);
-    put_u32(buf, svc::TIMEOUT, service.persistence.unwrap_or(0));
-    match family {
-        Family::Inet => put(buf, svc::NETMASK, &service.netmask.to_be_bytes()),
-        Family::Inet6 => put_u32(buf, svc::NETMASK, service.netmask),
-    }
+    nested(CommandAttr::Service, attrs)
 }
 
-fn put_endpoint(buf: &mut Vec<u8>, endpoint: &Endpoint) {
-    put_u16(buf, dest::ADDR_FAMILY, Family::of(endpoint.addr).number());
-    put_addr(buf, dest::ADDR, endpoint.addr);
-    put_be16(buf, dest::PORT, endpoint.port);
+fn server_message(
+    command: Command,
+    key: &ServiceKey,
+    endpoint: &Endpoint,
+    server: Option<&Server>,
+) -> Vec<u8> {
+    let mut buf = message(command, []);
+    nest(&mut buf, CommandAttr::Service, |buf| key_attrs(key, |kind, payload| put(buf, kind, payload)));
+    nest(&mut buf, CommandAttr::Dest, |buf| {
+        put(buf, DestAttr::AddrFamily, &Family::of(endpoint.addr).number().to_ne_bytes());
+        put(buf, DestAttr::Addr, &padded_address(endpoint.addr));
+        put(buf, DestAttr::Port, &endpoint.port.to_be_bytes());
+        if let Some(server) = server {
+            put_server(buf, server);
+        }
+    });
+    buf
 }
 
 fn put_server(buf: &mut Vec<u8>, server: &Server) {
-    put_u32(buf, dest::FWD_METHOD, method_number(server.forward));
-    put_u32(buf, dest::WEIGHT, server.weight);
-    put_u32(buf, dest::U_THRESH, server.upper);
-    put_u32(buf, dest::L_THRESH, server.lower);
+    put(buf, DestAttr::FwdMethod, &method_number(server.forward).to_ne_bytes());
+    put(buf, DestAttr::Weight, &server.weight.to_ne_bytes());
+    put(buf, DestAttr::UThresh, &server.upper.to_ne_bytes());
+    put(buf, DestAttr::LThresh, &server.lower.to_ne_bytes());
     let Forward::Tunnel(tunnel) = server.forward else { return };
-    let (kind, port, flags) = match tunnel {
+    let (kind, port, flags): (u8, u16, u16) = match tunnel {
         Tunnel::Ipip => (0, 0, 0),
         Tunnel::Gue { port, checksum } => (1, port, checksum_number(checksum)),
         Tunnel::Gre { checksum } => (2, 0, checksum_number(checksum)),
     };
-    put_u8(buf, dest::TUN_TYPE, kind);
-    put_be16(buf, dest::TUN_PORT, port);
-    put_u16(buf, dest::TUN_FLAGS, flags);
+    put(buf, DestAttr::TunType, &[kind]);
+    put(buf, DestAttr::TunPort, &port.to_be_bytes());
+    put(buf, DestAttr::TunFlags, &flags.to_ne_bytes());
 }
 
 fn method_number(forward: Forward) -> u32 {
@@ -143,10 +140,12 @@ fn checksum_number(checksum: TunnelChecksum) -> u16 {
     }
 }
 
-fn put_timeouts(buf: &mut Vec<u8>, timeouts: Timeouts) {
-    put_u32(buf, top::TIMEOUT_TCP, timeouts.tcp);
-    put_u32(buf, top::TIMEOUT_TCP_FIN, timeouts.tcp_fin);
-    put_u32(buf, top::TIMEOUT_UDP, timeouts.udp);
+fn timeouts(timeouts: Timeouts) -> [Nlattr<CommandAttr, Buffer>; 3] {
+    [
+        attr(CommandAttr::TimeoutTcp, timeouts.tcp),
+        attr(CommandAttr::TimeoutTcpFin, timeouts.tcp_fin),
+        attr(CommandAttr::TimeoutUdp, timeouts.udp),
+    ]
 }
 
 fn role_number(role: DaemonRole) -> u32 {
@@ -156,23 +155,21 @@ fn role_number(role: DaemonRole) -> u32 {
     }
 }
 
-fn put_daemon(buf: &mut Vec<u8>, d: &Daemon) {
-    put_u32(buf, daemon::STATE, role_number(d.role));
-    put_str(buf, daemon::MCAST_IFN, &d.interface);
-    put_u32(buf, daemon::SYNC_ID, d.sync_id);
+fn daemon(d: &Daemon) -> Nlattr<CommandAttr, Buffer> {
+    let required = [
+        attr(DaemonAttr::State, role_number(d.role)),
+        attr(DaemonAttr::McastIfn, d.interface.as_str()),
+        attr(DaemonAttr::SyncId, d.sync_id),
+    ];
     // Omit zero values so that the kernel uses its defaults.
-    if d.max_len != 0 {
-        put_u16(buf, daemon::SYNC_MAXLEN, d.max_len);
-    }
-    match d.group {
-        Some(IpAddr::V4(g)) => put(buf, daemon::MCAST_GROUP, &g.octets()),
-        Some(IpAddr::V6(g)) => put(buf, daemon::MCAST_GROUP6, &g.octets()),
-        None => {}
-    }
-    if d.port != 0 {
-        put_u16(buf, daemon::MCAST_PORT, d.port);
-    }
-    if d.ttl != 0 {
-        put_u8(buf, daemon::MCAST_TTL, d.ttl);
-    }
+    let optional = [
+        (d.max_len != 0).then(|| attr(DaemonAttr::SyncMaxlen, d.max_len)),
+        d.group.map(|group| match group {
+            IpAddr::V4(group) => attr(DaemonAttr::McastGroup, group.octets()),
+            IpAddr::V6(group) => attr(DaemonAttr::McastGroup6, group.octets()),
+        }),
+        (d.port != 0).then(|| attr(DaemonAttr::McastPort, d.port)),
+        (d.ttl != 0).then(|| attr(DaemonAttr::McastTtl, d.ttl)),
+    ];
+    nested(CommandAttr::Daemon, required.into_iter().chain(optional.into_iter().flatten()))
 }

@@ -2,6 +2,7 @@
 
 pub mod decode;
 pub mod encode;
+mod in_place;
 pub mod uapi;
 
 #[cfg(test)]

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use neli::genl::{Genlmsghdr, GenlmsghdrBuilder};
 use proptest::prelude::*;
 
-use super::uapi::{dest, svc, top};
+use super::uapi::{Command, CommandAttr, DestAttr, ServiceAttr};
 use super::{decode, encode};
 use crate::addr::{Endpoint, Family};
 use crate::ipvs::plan::{Daemon, DaemonRole, Op, Timeouts};
@@ -12,13 +13,7 @@ use crate::ipvs::table::{
     Forward, Protocol, Server, Service, ServiceFlags, ServiceKey, Tunnel, TunnelChecksum,
 };
 use crate::ipvs::{ServiceState, Stats};
-use crate::nlattr::{attrs, nest, put, put_be16, put_str, put_u16, put_u32};
-
-fn bytes_of(op: &Op) -> Vec<u8> {
-    let mut buf = Vec::new();
-    encode::op(&mut buf, op);
-    buf
-}
+use crate::nlattr::{attr, nested, parse, payload, serialize};
 
 fn any_key() -> impl Strategy<Value = ServiceKey> {
     let protocol = prop_oneof![Just(Protocol::Tcp), Just(Protocol::Udp), Just(Protocol::Sctp)];
@@ -77,14 +72,14 @@ proptest! {
     /// The kernel's responses use the same attributes as the requests.
     #[test]
     fn service_round_trips(key in any_key(), service in any_service()) {
-        let read = decode::service(&bytes_of(&Op::AddService(key, service.clone())));
+        let read = decode::service(&encode::op(&Op::AddService(key, service.clone())));
         let expected = Service { persistence: service.persistence, ..service };
         prop_assert_eq!(read, Some(ServiceState { key, service: expected, stats: Stats::default() }));
     }
 
     #[test]
     fn server_round_trips(key in any_key(), (endpoint, server) in any_server()) {
-        let bytes = bytes_of(&Op::EditServer(key, endpoint, server));
+        let bytes = encode::op(&Op::EditServer(key, endpoint, server));
         let read = decode::server(&bytes, key.family()).map(|s| (s.endpoint, s.server));
         prop_assert_eq!(read, Some((endpoint, server)));
     }
@@ -98,55 +93,62 @@ proptest! {
     /// Corrupting a valid message reaches more of the decoder than random bytes do.
     #[test]
     fn corrupt_messages_do_not_panic((endpoint, server) in any_server(), at in 0usize..200, to in any::<u8>()) {
-        let mut bytes = bytes_of(&Op::AddServer(ServiceKey::tcp([10, 0, 0, 1], 80), endpoint, server));
+        let mut bytes = encode::op(&Op::AddServer(ServiceKey::tcp([10, 0, 0, 1], 80), endpoint, server));
         let at = at % bytes.len();
         bytes[at] = to;
-        let _ = decode::server(&bytes, Family::Inet);
+        let _ = (decode::service(&bytes), decode::server(&bytes, Family::Inet));
     }
 }
 
 #[test]
 fn server_encoding_matches_kernel_layout() {
     let key = ServiceKey::tcp([10, 0, 0, 1], 80);
-    let bytes = bytes_of(&Op::AddServer(
+    let bytes = encode::op(&Op::AddServer(
         key,
         Endpoint::new([10, 0, 1, 2], 8080),
         Server { forward: Forward::Masq, weight: 3, upper: 20, lower: 10 },
     ));
-    let all: Vec<_> = attrs(&bytes).collect();
-    assert_eq!(all.iter().map(|a| a.kind).collect::<Vec<_>>(), [top::SERVICE, top::DEST]);
-    let inner: BTreeMap<u16, &[u8]> = all[1].nested().map(|a| (a.kind, a.payload)).collect();
-    assert_eq!(inner[&dest::ADDR], [10, 0, 1, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
-    assert_eq!(inner[&dest::PORT], [0x1f, 0x90]);
-    assert_eq!(inner[&dest::ADDR_FAMILY], 2u16.to_ne_bytes());
-    assert_eq!(inner[&dest::U_THRESH], 20u32.to_ne_bytes());
+    let message: Genlmsghdr<Command, CommandAttr> = parse(&bytes).unwrap();
+    assert_eq!(bytes[..4], [5, 1, 0, 0]);
+    let all = message.attrs().as_ref();
+    assert_eq!(all.iter().map(|a| u16::from(a.nla_type())).collect::<Vec<_>>(), [0x8001, 0x8002]);
+    let dest = all[1].get_attr_handle().unwrap();
+    let inner: BTreeMap<DestAttr, &[u8]> =
+        dest.iter().map(|a| (*a.nla_type().nla_type(), payload(a))).collect();
+    assert_eq!(inner[&DestAttr::Addr], [10, 0, 1, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
+    assert_eq!(inner[&DestAttr::Port], [0x1f, 0x90]);
+    assert_eq!(inner[&DestAttr::AddrFamily], 2u16.to_ne_bytes());
+    assert_eq!(inner[&DestAttr::UThresh], 20u32.to_ne_bytes());
 }
 
 #[test]
 fn netmask_is_in_network_order() {
     let service =
         Service { netmask: 0xffff_ff00, persistence: Some(300), ..Service::new("rr", Family::Inet) };
-    let bytes = bytes_of(&Op::AddService(ServiceKey::tcp([10, 0, 0, 1], 0), service));
-    let mask = attrs(&bytes).next().and_then(|s| s.nested().find(|a| a.kind == svc::NETMASK));
-    assert_eq!(mask.map(|a| a.payload), Some(&[255, 255, 255, 0][..]));
+    let bytes = encode::op(&Op::AddService(ServiceKey::tcp([10, 0, 0, 1], 0), service));
+    let message: Genlmsghdr<Command, CommandAttr> = parse(&bytes).unwrap();
+    let service = message.attrs().as_ref()[0].get_attr_handle().unwrap();
+    assert_eq!(service.get_attribute(ServiceAttr::Netmask).map(payload), Some(&[255, 255, 255, 0][..]));
 }
 
 /// The message has the flags PERSISTENT and HASHED, and both 32-bit and 64-bit counters, as in Linux 6.1.
 #[test]
 fn wide_counters_take_precedence() {
-    let mut body = Vec::new();
-    nest(&mut body, top::SERVICE, |b| {
-        put_u16(b, svc::AF, 2);
-        put_u16(b, svc::PROTOCOL, 6);
-        put(b, svc::ADDR, &[192, 168, 15, 111]);
-        put_be16(b, svc::PORT, 443);
-        put_str(b, svc::SCHED_NAME, "sh");
-        put(b, svc::FLAGS, &[3, 0, 0, 0, 0, 0, 0, 0]);
-        put_u32(b, svc::TIMEOUT, 3600);
-        put_u32(b, svc::NETMASK, u32::MAX);
-        nest(b, svc::STATS64, |s| put(s, 1, &5_000_000_000u64.to_ne_bytes()));
-        nest(b, svc::STATS, |s| put_u32(s, 1, 705_032_704));
-    });
+    let attrs = [
+        attr(ServiceAttr::Af, 2u16),
+        attr(ServiceAttr::Protocol, 6u16),
+        attr(ServiceAttr::Addr, [192, 168, 15, 111]),
+        attr(ServiceAttr::Port, 443u16.to_be()),
+        attr(ServiceAttr::SchedName, "sh"),
+        attr(ServiceAttr::Flags, vec![3u32, 0]),
+        attr(ServiceAttr::Timeout, 3600u32),
+        attr(ServiceAttr::Netmask, u32::MAX),
+        nested(ServiceAttr::Stats64, [attr(1u16, 5_000_000_000u64)]),
+        nested(ServiceAttr::Stats, [attr(1u16, 705_032_704u32)]),
+    ];
+    let message = GenlmsghdrBuilder::default().cmd(Command::NewService).version(1);
+    let attrs = [nested(CommandAttr::Service, attrs)].into_iter().collect();
+    let body = serialize(&message.attrs(attrs).build().unwrap());
     let state = decode::service(&body).unwrap();
     assert_eq!(state.stats.connections, 5_000_000_000);
     assert_eq!(state.service.persistence, Some(3600));
@@ -164,7 +166,7 @@ fn daemon_and_timeouts_round_trip() {
         port: 8848,
         ttl: 2,
     };
-    assert_eq!(decode::daemon(&bytes_of(&Op::StartDaemon(daemon.clone()))), Some(daemon));
+    assert_eq!(decode::daemon(&encode::op(&Op::StartDaemon(daemon.clone()))), Some(daemon));
     let timeouts = Timeouts { tcp: 900, tcp_fin: 120, udp: 300 };
-    assert_eq!(decode::timeouts(&bytes_of(&Op::SetTimeouts(timeouts))), Some(timeouts));
+    assert_eq!(decode::timeouts(&encode::op(&Op::SetTimeouts(timeouts))), Some(timeouts));
 }

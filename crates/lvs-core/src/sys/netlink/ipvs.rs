@@ -3,31 +3,26 @@
 use std::collections::HashSet;
 use std::hash::Hash;
 use std::io::{self, BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::{self, Stdio};
 
+use neli::consts::genl::{CtrlAttr, CtrlCmd};
+use neli::consts::nl::{GenlId, NlmF};
+use neli::genl::{Genlmsghdr, GenlmsghdrBuilder};
 use nix::errno::Errno;
 
-use super::{Batch, Netlink, NetlinkError};
+use super::{Netlink, NetlinkError, Request};
 use crate::addr::Family;
 pub use crate::ipvs::load::BATCH;
 use crate::ipvs::load::{self, Loaded, Ops, Stop};
 use crate::ipvs::plan::{Daemon, Op, Timeouts};
 use crate::ipvs::table::{ServiceEntry, ServiceKey, Table};
-use crate::ipvs::wire::uapi::{self, cmd};
+use crate::ipvs::wire::uapi::{self, Command};
 use crate::ipvs::wire::{decode, encode};
 use crate::ipvs::{Info, Ipvs, IpvsError, ServerState, ServiceState, proc_ip_vs};
-use crate::nlattr;
+use crate::nlattr::{attr, built, parse, serialize};
 use crate::sys::file;
 use crate::sys::process::permission_hint::permission_hint;
 use crate::sys::process::privileged_launcher;
-
-/// The message type of the generic netlink controller, which resolves family names to IDs.
-const CONTROLLER: u16 = 16;
-const CTRL_CMD_GETFAMILY: u8 = 3;
-const CTRL_ATTR_FAMILY_ID: u16 = 1;
-const CTRL_ATTR_FAMILY_NAME: u16 = 2;
-/// The length of a generic netlink header: command, version, two reserved bytes.
-const GENL_HEADER: usize = 4;
 
 /// The services of the network namespace that this thread is in, in the kernel's order.
 const LISTING: &str = "/proc/thread-self/net/ip_vs";
@@ -50,8 +45,6 @@ pub enum OpenError {
 pub struct Client {
     netlink: Netlink,
     family: u16,
-    body: Vec<u8>,
-    batch: Batch,
 }
 
 impl Client {
@@ -67,25 +60,25 @@ impl Client {
             }
             other => other.map_err(OpenError::Netlink)?,
         };
-        Ok(Self { netlink, family, body: Vec::new(), batch: Batch::default() })
+        Ok(Self { netlink, family })
     }
 
     /// Returns the IPVS version and the size of the connection table.
     pub fn info(&mut self) -> Result<Info, IpvsError> {
-        self.query(cmd::GET_INFO)?.as_deref().and_then(decode::info).ok_or_else(malformed_response)
+        self.query(Command::GetInfo)?.as_deref().and_then(decode::info).ok_or_else(malformed_response)
     }
 
     /// Returns the connection timeouts.
     pub fn timeouts(&mut self) -> Result<Timeouts, IpvsError> {
-        self.query(cmd::GET_CONFIG)?.as_deref().and_then(decode::timeouts).ok_or_else(malformed_response)
+        self.query(Command::GetConfig)?.as_deref().and_then(decode::timeouts).ok_or_else(malformed_response)
     }
 
     /// Calls `each` with every service, once, in the kernel's order.
     pub fn services(&mut self, each: impl FnMut(ServiceState)) -> Result<(), IpvsError> {
         let dump = || {
             let mut services = Vec::new();
-            self.begin(cmd::GET_SERVICE);
-            self.dump(|body| services.extend(decode::service(body))).map(|()| services)
+            self.dump(Command::GetService, None, |body| services.extend(decode::service(body)))
+                .map(|()| services)
         };
         without_repeats(dump, |service| service.key)?.into_iter().for_each(each);
         Ok(())
@@ -93,10 +86,9 @@ impl Client {
 
     /// Returns a service, or `None` if it does not exist.
     pub fn service(&mut self, key: &ServiceKey) -> Result<Option<ServiceState>, IpvsError> {
-        self.begin(cmd::GET_SERVICE);
-        encode::key(&mut self.body, key);
-        match self.netlink.request(self.family, 0, &self.body) {
-            Ok(response) => Ok(response.as_deref().and_then(payload).and_then(decode::service)),
+        let request = encode::request(Command::GetService, Some(key));
+        match self.netlink.request(self.family, NlmF::empty(), &request) {
+            Ok(response) => Ok(response.as_deref().and_then(decode::service)),
             Err(e) if e.errno == Errno::ESRCH => Ok(None),
             Err(e) => Err(read_error(&e)),
         }
@@ -105,53 +97,40 @@ impl Client {
     /// Calls `each` with every real server of a service, in the kernel's order. A missing service has no servers.
     pub fn servers(&mut self, key: &ServiceKey, mut each: impl FnMut(ServerState)) -> Result<(), IpvsError> {
         let family = key.family();
-        self.begin(cmd::GET_DEST);
-        encode::key(&mut self.body, key);
-        self.dump(|body| each_server(body, family, &mut each))
+        self.dump(Command::GetDest, Some(key), |body| each_server(body, family, &mut each))
     }
 
     /// Returns the running sync daemons.
     pub fn daemons(&mut self) -> Result<Vec<Daemon>, IpvsError> {
         let mut daemons = Vec::new();
-        self.begin(cmd::GET_DAEMON);
-        self.dump(|body| daemons.extend(decode::daemon(body)))?;
+        self.dump(Command::GetDaemon, None, |body| daemons.extend(decode::daemon(body)))?;
         Ok(daemons)
     }
 
     /// Applies at most [`BATCH`] operations in one write and calls `on_error` with the index of each that failed. After
     /// an `Err`, it is unknown which were applied.
     pub fn write(&mut self, ops: &[Op], mut on_error: impl FnMut(usize, IpvsError)) -> Result<(), IpvsError> {
-        self.batch.clear();
-        for op in ops {
-            self.batch.push(self.family, 0, |b| {
-                b.extend_from_slice(&[encode::command(op), uapi::VERSION, 0, 0]);
-                encode::op(b, op);
-            });
-        }
+        let request = |op| Request { kind: self.family, flags: NlmF::empty(), body: encode::op(op) };
+        let batch: Vec<Request> = ops.iter().map(request).collect();
         let report = |i: usize, e: NetlinkError| {
             on_error(i, with_permission_hint(IpvsError::of(&ops[i], e.errno as i32)));
         };
-        self.netlink.send_batch(&mut self.batch, report).map_err(|e| read_error(&e))
+        self.netlink.send_batch(&batch, report).map_err(|e| read_error(&e))
     }
 
-    fn begin(&mut self, command: u8) {
-        self.body.clear();
-        self.body.extend_from_slice(&[command, uapi::VERSION, 0, 0]);
+    fn query(&mut self, command: Command) -> Result<Option<Vec<u8>>, IpvsError> {
+        let request = encode::request(command, None);
+        self.netlink.request(self.family, NlmF::empty(), &request).map_err(|e| read_error(&e))
     }
 
-    fn query(&mut self, command: u8) -> Result<Option<Vec<u8>>, IpvsError> {
-        self.begin(command);
-        let response = self.netlink.request(self.family, 0, &self.body).map_err(|e| read_error(&e))?;
-        Ok(response.as_deref().and_then(payload).map(<[u8]>::to_vec))
-    }
-
-    fn dump(&mut self, mut each: impl FnMut(&[u8])) -> Result<(), IpvsError> {
-        let each = |m: crate::sys::netlink::Message<'_>| {
-            if let Some(body) = payload(m.body) {
-                each(body);
-            }
-        };
-        self.netlink.dump(self.family, &self.body, each).map(|_| ()).map_err(|e| read_error(&e))
+    fn dump(
+        &mut self,
+        command: Command,
+        key: Option<&ServiceKey>,
+        mut each: impl FnMut(&[u8]),
+    ) -> Result<(), IpvsError> {
+        let request = encode::request(command, key);
+        self.netlink.dump(self.family, &request, |m| each(m.body)).map(|_| ()).map_err(|e| read_error(&e))
     }
 }
 
@@ -222,19 +201,17 @@ fn each_server(body: &[u8], family: Family, each: &mut impl FnMut(ServerState)) 
     }
 }
 
-fn payload(body: &[u8]) -> Option<&[u8]> {
-    body.get(GENL_HEADER..)
-}
-
+/// Asks the generic netlink controller for the message type of IPVS.
 fn find_family(netlink: &mut Netlink) -> Result<u16, NetlinkError> {
-    let mut body = vec![CTRL_CMD_GETFAMILY, uapi::VERSION, 0, 0];
-    nlattr::put_str(&mut body, CTRL_ATTR_FAMILY_NAME, uapi::FAMILY);
-    let response = netlink.request(CONTROLLER, 0, &body)?;
-    let id = response.as_deref().and_then(payload).and_then(|b| {
-        let mut all = nlattr::attrs(b);
-        all.find(|a| a.kind == CTRL_ATTR_FAMILY_ID).and_then(|a| a.u16())
-    });
-    id.ok_or(NetlinkError { errno: Errno::ENOENT, text: None })
+    let request = GenlmsghdrBuilder::default()
+        .cmd(CtrlCmd::Getfamily)
+        .version(uapi::VERSION)
+        .attrs([attr(CtrlAttr::FamilyName, uapi::FAMILY)].into_iter().collect());
+    let response =
+        netlink.request(GenlId::Ctrl.into(), NlmF::empty(), &serialize(&built(request.build())))?;
+    let response: Option<Genlmsghdr<CtrlCmd, CtrlAttr>> = response.as_deref().and_then(parse);
+    let id = response.and_then(|r| r.attrs().get_attr_handle().get_attr_payload_as(CtrlAttr::FamilyId).ok());
+    id.ok_or(NetlinkError::of(Errno::ENOENT))
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -250,7 +227,7 @@ enum ModprobeError {
 fn load_module() -> Result<(), ModprobeError> {
     // A daemon's own threads may not load modules.
     let run = privileged_launcher::run(|| {
-        Command::new("/sbin/modprobe").args(["--", "ip_vs"]).stdin(Stdio::null()).output()
+        process::Command::new("/sbin/modprobe").args(["--", "ip_vs"]).stdin(Stdio::null()).output()
     });
     let output = run.map_err(ModprobeError::Spawn)?;
     if output.status.success() {

@@ -1,32 +1,30 @@
-//! Serializes netlink messages into a buffer and parses them without copying.
+//! Frames netlink messages, and reads the status from an acknowledgement.
 
+use std::io::Cursor;
+
+use neli::consts::alignto;
+use neli::consts::nl::{NlmF, Nlmsg, NlmsgerrAttr};
+use neli::err::NlmsghdrAck;
+use neli::nl::{NlPayload, NlmsghdrBuilder};
+use neli::types::{Buffer, GenlBuffer};
+use neli::{FromBytes, Size, ToBytes};
 use nix::errno::Errno;
 
 use super::NetlinkError;
-use crate::nlattr;
+use crate::nlattr::{built, parse, text};
 
-/// The length of a netlink header.
-const HEADER: usize = 16;
+/// A netlink header without its payload. neli's `Nlmsghdr` cannot parse an error that echoes only the header of the request
+/// (`NLM_F_CAPPED`), and batches depend on those.
+type Header = NlmsghdrAck<u16>;
 
-pub(super) const NLMSG_ERROR: u16 = 2;
-pub(super) const NLM_F_REQUEST: u16 = 0x01;
-pub(super) const NLM_F_ACK: u16 = 0x04;
-/// NLMSG_ERROR: only the header of the failed request is echoed.
-const NLM_F_CAPPED: u16 = 0x100;
-/// NLMSG_ERROR: extended acknowledgement attributes follow.
-const NLM_F_ACK_TLVS: u16 = 0x200;
-const NLMSGERR_ATTR_MSG: u16 = 1;
-
-/// Appends a message with sequence number zero.
-pub(super) fn append(bytes: &mut Vec<u8>, kind: u16, flags: u16, fill: impl FnOnce(&mut Vec<u8>)) {
-    let start = bytes.len();
-    bytes.extend_from_slice(&[0; HEADER]);
-    fill(bytes);
-    let len = u32::try_from(bytes.len() - start).unwrap_or(u32::MAX);
-    bytes[start..start + 4].copy_from_slice(&len.to_ne_bytes());
-    bytes[start + 4..start + 6].copy_from_slice(&kind.to_ne_bytes());
-    bytes[start + 6..start + 8].copy_from_slice(&flags.to_ne_bytes());
-    bytes.resize((bytes.len() + 3) & !3, 0);
+/// Appends a request to a datagram.
+pub(super) fn append(datagram: &mut Cursor<Vec<u8>>, kind: u16, flags: NlmF, seq: u32, body: &[u8]) {
+    let message = NlmsghdrBuilder::default()
+        .nl_type(kind)
+        .nl_flags(flags | NlmF::REQUEST)
+        .nl_seq(seq)
+        .nl_payload(NlPayload::Payload(body));
+    built(message.build()).to_bytes(datagram).expect("writing to a Vec cannot fail");
 }
 
 /// A received message.
@@ -34,7 +32,7 @@ pub(super) fn append(bytes: &mut Vec<u8>, kind: u16, flags: u16, fill: impl FnOn
 pub struct Message<'a> {
     /// The message type.
     pub kind: u16,
-    pub(super) flags: u16,
+    pub(super) flags: NlmF,
     /// The sequence number of the request.
     pub(super) seq: u32,
     /// The payload after the netlink header.
@@ -42,49 +40,65 @@ pub struct Message<'a> {
 }
 
 /// Iterates over the messages of a datagram, and stops at a truncated one.
-pub(super) fn all(datagram: &[u8]) -> impl Iterator<Item = Message<'_>> {
-    Messages(datagram)
-}
-
-struct Messages<'a>(&'a [u8]);
-
-impl<'a> Iterator for Messages<'a> {
-    type Item = Message<'a>;
-
-    fn next(&mut self) -> Option<Message<'a>> {
-        let h: &[u8; HEADER] = self.0.first_chunk()?;
-        let word = |i: usize| u32::from_ne_bytes([h[i], h[i + 1], h[i + 2], h[i + 3]]);
-        let half = |i: usize| u16::from_ne_bytes([h[i], h[i + 1]]);
-        let len = usize::try_from(word(0)).ok()?;
-        let message = Message { kind: half(4), flags: half(6), seq: word(8), body: self.0.get(HEADER..len)? };
-        self.0 = self.0.get((len + 3) & !3..).unwrap_or(&[]);
-        Some(message)
-    }
+pub(super) fn all(mut datagram: &[u8]) -> impl Iterator<Item = Message<'_>> {
+    std::iter::from_fn(move || {
+        let header = Header::from_bytes(&mut Cursor::new(datagram)).ok()?;
+        let len = *header.nl_len() as usize;
+        let body = datagram.get(header.padded_size()..len)?;
+        datagram = datagram.get(alignto(len)..).unwrap_or_default();
+        Some(Message { kind: *header.nl_type(), flags: *header.nl_flags(), seq: *header.nl_seq(), body })
+    })
 }
 
 impl Message<'_> {
-    /// Returns the result in an NLMSG_ERROR message. Errno 0 is an acknowledgement.
-    pub(super) fn status(&self) -> Result<(), NetlinkError> {
-        let raw = self.body.first_chunk().map_or(-libc_eio(), |b| i32::from_ne_bytes(*b));
-        if raw == 0 {
-            return Ok(());
-        }
-        Err(NetlinkError { errno: Errno::from_raw(-raw), text: self.extended_text() })
+    /// Returns true for NLMSG_ERROR, which is either an error or an acknowledgement.
+    pub(super) fn is_status(&self) -> bool {
+        self.kind == u16::from(Nlmsg::Error)
     }
 
-    fn extended_text(&self) -> Option<String> {
-        if self.flags & NLM_F_ACK_TLVS == 0 {
+    /// Returns the result in an NLMSG_ERROR message.
+    pub(super) fn status(&self) -> Result<(), NetlinkError> {
+        let (code, rest) = self.body.split_first_chunk().ok_or(NetlinkError::of(Errno::EIO))?;
+        match i32::from_ne_bytes(*code) {
+            0 => Ok(()),
+            code => {
+                Err(NetlinkError { errno: Errno::from_raw(code.wrapping_neg()), text: self.error_text(rest) })
+            }
+        }
+    }
+
+    /// Reads the extended acknowledgement, which follows the echoed request.
+    fn error_text(&self, echo: &[u8]) -> Option<String> {
+        if !self.flags.contains(NlmF::ACK_TLVS) {
             return None;
         }
-        let request_len =
-            self.body.get(4..8).and_then(|b| b.first_chunk()).map(|b| u32::from_ne_bytes(*b))?;
-        let full = if self.flags & NLM_F_CAPPED == 0 { usize::try_from(request_len).ok()? } else { HEADER };
-        let tlvs = self.body.get(4 + ((full + 3) & !3)..)?;
-        nlattr::attrs(tlvs).find(|a| a.kind == NLMSGERR_ATTR_MSG)?.text().map(str::to_owned)
+        let request = Header::from_bytes(&mut Cursor::new(echo)).ok()?;
+        let is_capped = self.flags.contains(NlmF::CAPPED);
+        let echoed = if is_capped { request.padded_size() } else { *request.nl_len() as usize };
+        let attrs: GenlBuffer<NlmsgerrAttr, Buffer> = parse(echo.get(alignto(echoed)..)?)?;
+        attrs.get_attr_handle().get_attribute(NlmsgerrAttr::Msg).and_then(text).map(str::to_owned)
     }
 }
 
-/// EIO, for an error message too short to hold its number.
-fn libc_eio() -> i32 {
-    Errno::EIO as i32
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::nlattr::{attr, serialize};
+
+    #[test]
+    fn error_text_follows_a_full_or_capped_echo() {
+        let mut request = Cursor::new(Vec::new());
+        append(&mut request, 16, NlmF::ACK, 7, &[1; 8]);
+        let request = request.into_inner();
+        let explanation = serialize(&attr(NlmsgerrAttr::Msg, "no such device"));
+        for (flags, echo) in [(NlmF::empty(), &request[..]), (NlmF::CAPPED, &request[..16])] {
+            let body = [&(-19i32).to_ne_bytes(), echo, &explanation].concat();
+            let mut datagram = Cursor::new(Vec::new());
+            append(&mut datagram, Nlmsg::Error.into(), flags | NlmF::ACK_TLVS, 7, &body);
+            let statuses: Vec<_> = all(datagram.get_ref()).map(|m| (m.seq, m.status())).collect();
+            let error = NetlinkError { errno: Errno::ENODEV, text: Some("no such device".to_owned()) };
+            assert_eq!(statuses, [(7, Err(error))]);
+            assert_eq!(all(&datagram.get_ref()[..20]).count(), 0, "a truncated message is dropped");
+        }
+    }
 }

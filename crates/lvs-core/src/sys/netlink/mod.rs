@@ -6,10 +6,10 @@ pub mod ipvs;
 mod message;
 mod socket;
 
-pub use batch::Batch;
+pub use batch::Request;
 pub use error::NetlinkError;
 pub use message::Message;
-pub use socket::{CREATE, DumpEnd, EXCL, Netlink, REPLACE};
+pub use socket::{DumpEnd, Netlink};
 
 #[cfg(test)]
 mod tests;

@@ -2,9 +2,10 @@
 //!
 //! It wraps neli's raw socket, because neli's router starts a thread per socket and cannot batch messages.
 
-use std::io;
+use std::io::{self, Cursor};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 
+use neli::consts::nl::{NlmF, Nlmsg};
 use neli::consts::socket::{Msg, NlFamily};
 use neli::socket::NlSocket;
 use neli::utils::Groups;
@@ -12,7 +13,7 @@ use nix::errno::Errno;
 use nix::sys::socket::{setsockopt, sockopt};
 
 use super::NetlinkError;
-use super::message::{self, Message, NLM_F_ACK, NLM_F_REQUEST, NLMSG_ERROR};
+use super::message::{self, Message};
 use crate::sys::socket::{CapAck, borrow, receive_waiting};
 
 /// The kernel's dump datagrams never exceed 32 KiB, however large the buffer is.
@@ -21,17 +22,6 @@ const DATAGRAM_BYTES: usize = 32 * 1024;
 const DATAGRAMS_PER_CALL: usize = 2;
 /// Large enough for the replies to a batch of requests. The default of 208 KiB holds only 277 replies.
 const RECEIVE_QUEUE_BYTES: usize = 4 << 20;
-
-const NLMSG_DONE: u16 = 3;
-const NLM_F_DUMP_INTR: u16 = 0x10;
-const NLM_F_DUMP: u16 = 0x300;
-
-/// Creates the object if it does not exist (`NLM_F_CREATE`).
-pub const CREATE: u16 = 0x400;
-/// Fails if the object exists (`NLM_F_EXCL`).
-pub const EXCL: u16 = 0x200;
-/// Replaces an existing object (`NLM_F_REPLACE`).
-pub const REPLACE: u16 = 0x100;
 
 /// How a dump ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +38,6 @@ pub struct Netlink {
     pub(super) seq: u32,
     /// The datagrams of the last receive.
     pub(super) received: [Vec<u8>; DATAGRAMS_PER_CALL],
-    request: Vec<u8>,
     has_large_queue: bool,
 }
 
@@ -89,7 +78,7 @@ impl Netlink {
     fn open(family: NlFamily) -> io::Result<Self> {
         let socket = NlSocket::connect(family, None, Groups::empty())?;
         let received = std::array::from_fn(|_| Vec::with_capacity(DATAGRAM_BYTES));
-        Ok(Self { socket, seq: 0, received, request: Vec::new(), has_large_queue: false })
+        Ok(Self { socket, seq: 0, received, has_large_queue: false })
     }
 
     /// Enlarges the socket's receive buffer once. Only batches and notifications need this, and the extra system calls
@@ -109,14 +98,14 @@ impl Netlink {
     }
 
     /// Sends one request and waits for its acknowledgement. Returns the body of the first response, if any.
-    pub fn request(&mut self, kind: u16, flags: u16, body: &[u8]) -> Result<Option<Vec<u8>>, NetlinkError> {
-        let seq = self.send(kind, flags | NLM_F_ACK, body)?;
+    pub fn request(&mut self, kind: u16, flags: NlmF, body: &[u8]) -> Result<Option<Vec<u8>>, NetlinkError> {
+        let seq = self.send(kind, flags | NlmF::ACK, body)?;
         let mut response = None;
         loop {
             self.receive()?;
             for m in messages(&self.received).filter(|m| m.seq == seq) {
-                match m.kind {
-                    NLMSG_ERROR => return m.status().map(|()| response),
+                match Nlmsg::from(m.kind) {
+                    Nlmsg::Error => return m.status().map(|()| response),
                     _ => response = response.or_else(|| Some(m.body.to_vec())),
                 }
             }
@@ -130,17 +119,17 @@ impl Netlink {
         body: &[u8],
         mut each: impl FnMut(Message<'_>),
     ) -> Result<DumpEnd, NetlinkError> {
-        let seq = self.send(kind, NLM_F_DUMP, body)?;
+        let seq = self.send(kind, NlmF::DUMP, body)?;
         let mut end = DumpEnd::Complete;
         loop {
             self.receive()?;
             for m in messages(&self.received).filter(|m| m.seq == seq) {
-                if m.flags & NLM_F_DUMP_INTR != 0 && m.kind != NLMSG_ERROR {
+                if m.flags.contains(NlmF::DUMP_INTR) && !m.is_status() {
                     end = DumpEnd::Interrupted;
                 }
-                match m.kind {
-                    NLMSG_DONE => return done(&m).map(|()| end),
-                    NLMSG_ERROR => return m.status().map(|()| end),
+                match Nlmsg::from(m.kind) {
+                    Nlmsg::Done => return done(&m).map(|()| end),
+                    Nlmsg::Error => return m.status().map(|()| end),
                     _ => each(m),
                 }
             }
@@ -160,15 +149,11 @@ impl Netlink {
         }
     }
 
-    fn send(&mut self, kind: u16, flags: u16, body: &[u8]) -> Result<u32, NetlinkError> {
+    fn send(&mut self, kind: u16, flags: NlmF, body: &[u8]) -> Result<u32, NetlinkError> {
         self.seq = self.seq.wrapping_add(1);
-        let mut request = std::mem::take(&mut self.request);
-        request.clear();
-        message::append(&mut request, kind, flags | NLM_F_REQUEST, |b| b.extend_from_slice(body));
-        request[8..12].copy_from_slice(&self.seq.to_ne_bytes());
-        let sent = self.write(&request);
-        self.request = request;
-        sent.map(|()| self.seq)
+        let mut datagram = Cursor::new(Vec::new());
+        message::append(&mut datagram, kind, flags, self.seq, body);
+        self.write(datagram.get_ref()).map(|()| self.seq)
     }
 
     pub(super) fn write(&self, bytes: &[u8]) -> Result<(), NetlinkError> {

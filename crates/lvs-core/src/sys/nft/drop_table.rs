@@ -7,11 +7,13 @@
 use std::io;
 use std::net::IpAddr;
 
-use crate::addr::Family;
-use crate::nlattr::{nest, put, put_str};
-use crate::sys::netlink::{Batch, CREATE, Netlink, NetlinkError};
+use neli::consts::nl::NlmF;
 
-use crate::sys::nft::expression::{self, number};
+use crate::addr::Family;
+use crate::nlattr::{attr, nested};
+use crate::sys::netlink::{Netlink, NetlinkError, Request};
+use crate::sys::nft::encode::{Attr, body, number};
+use crate::sys::nft::expression;
 use crate::sys::nft::family::layout;
 use crate::sys::nft::uapi::{self, chain, elem, list, message, rule, set, table};
 
@@ -24,7 +26,7 @@ pub(super) const CHAIN: &str = "in";
 pub struct Filter {
     netlink: Netlink,
     table: String,
-    batch: Batch,
+    batch: Vec<Request>,
 }
 
 impl Filter {
@@ -33,7 +35,7 @@ impl Filter {
     /// # Errors
     /// The kernel has no netfilter netlink.
     pub fn open(table: &str) -> io::Result<Self> {
-        Ok(Self { netlink: Netlink::netfilter()?, table: table.to_owned(), batch: Batch::default() })
+        Ok(Self { netlink: Netlink::netfilter()?, table: table.to_owned(), batch: Vec::new() })
     }
 
     /// Creates the table with empty sets, replacing one that an earlier run left behind.
@@ -50,10 +52,10 @@ impl Filter {
         }
         self.chain();
         for kind in [uapi::ND_SOLICIT, uapi::ND_ADVERT] {
-            self.rule(|b| expression::accept_discovery(b, kind));
+            self.rule(expression::accept_discovery(kind));
         }
         for family in FAMILIES {
-            self.rule(|b| expression::drop_listed(b, &layout(family)));
+            self.rule(expression::drop_listed(&layout(family)));
         }
         self.commit()
     }
@@ -84,81 +86,70 @@ impl Filter {
     }
 
     fn begin(&mut self) {
-        self.batch.clear();
-        self.batch.push(message::BATCH_BEGIN, 0, |b| header(b, 0, uapi::SUBSYSTEM));
+        self.batch = vec![marker(message::BATCH_BEGIN)];
     }
 
     fn commit(&mut self) -> Result<(), NetlinkError> {
-        self.batch.push(message::BATCH_END, 0, |b| header(b, 0, uapi::SUBSYSTEM));
-        self.netlink.transaction(&mut self.batch)
+        self.batch.push(marker(message::BATCH_END));
+        self.netlink.transaction(&self.batch)
     }
 
-    /// Appends an nftables message that refers to this table.
-    fn push(&mut self, kind: u16, flags: u16, name: u16, fill: impl FnOnce(&mut Vec<u8>)) {
-        let table = &self.table;
-        self.batch.push(uapi::SUBSYSTEM << 8 | kind, flags, |b| {
-            header(b, uapi::INET, 0);
-            put_str(b, name, table);
-            fill(b);
+    /// Appends an nftables message that refers to this table in an attribute of the type `name`.
+    fn push(&mut self, kind: u16, flags: NlmF, name: u16, attrs: impl IntoIterator<Item = Attr>) {
+        let attrs = [attr(name, self.table.as_str())].into_iter().chain(attrs);
+        self.batch.push(Request {
+            kind: uapi::SUBSYSTEM << 8 | kind,
+            flags,
+            body: body(uapi::INET, 0, attrs),
         });
     }
 
     fn table(&mut self, kind: u16) {
-        let flags = if kind == message::NEW_TABLE { CREATE } else { 0 };
-        self.push(kind, flags, table::NAME, |_| ());
+        let flags = if kind == message::NEW_TABLE { NlmF::CREATE } else { NlmF::empty() };
+        self.push(kind, flags, table::NAME, []);
     }
 
     fn set(&mut self, family: Family, id: u32) {
         let layout = layout(family);
-        self.push(message::NEW_SET, CREATE, set::TABLE, |b| {
-            put_str(b, set::NAME, layout.set);
-            number(b, set::FLAGS, 0);
-            number(b, set::KEY_TYPE, layout.key_type);
-            number(b, set::KEY_LEN, layout.len);
-            number(b, set::ID, id);
-        });
+        let attrs = [
+            attr(set::NAME, layout.set),
+            number(set::FLAGS, 0),
+            number(set::KEY_TYPE, layout.key_type),
+            number(set::KEY_LEN, layout.len),
+            number(set::ID, id),
+        ];
+        self.push(message::NEW_SET, NlmF::CREATE, set::TABLE, attrs);
     }
 
     fn chain(&mut self) {
-        self.push(message::NEW_CHAIN, CREATE, chain::TABLE, |b| {
-            put_str(b, chain::NAME, CHAIN);
-            nest(b, chain::HOOK, |b| {
-                number(b, chain::HOOK_NUMBER, uapi::LOCAL_IN);
-                put(b, chain::HOOK_PRIORITY, &PRIORITY.to_be_bytes());
-            });
-            number(b, chain::POLICY, uapi::ACCEPT);
-            put_str(b, chain::TYPE, "filter");
-        });
+        let hook = [number(chain::HOOK_NUMBER, uapi::LOCAL_IN), attr(chain::HOOK_PRIORITY, PRIORITY.to_be())];
+        let attrs = [
+            attr(chain::NAME, CHAIN),
+            nested(chain::HOOK, hook),
+            number(chain::POLICY, uapi::ACCEPT),
+            attr(chain::TYPE, "filter"),
+        ];
+        self.push(message::NEW_CHAIN, NlmF::CREATE, chain::TABLE, attrs);
     }
 
-    fn rule(&mut self, expressions: impl FnOnce(&mut Vec<u8>)) {
-        self.push(message::NEW_RULE, CREATE | APPEND, rule::TABLE, |b| {
-            put_str(b, rule::CHAIN, CHAIN);
-            nest(b, rule::EXPRESSIONS, expressions);
-        });
+    fn rule(&mut self, expressions: Vec<Attr>) {
+        let attrs = [attr(rule::CHAIN, CHAIN), nested(rule::EXPRESSIONS, expressions)];
+        self.push(message::NEW_RULE, NlmF::CREATE | NlmF::APPEND, rule::TABLE, attrs);
     }
 
     fn element(&mut self, kind: u16, addr: IpAddr) {
-        let flags = if kind == message::NEW_ELEM { CREATE } else { 0 };
-        self.push(kind, flags, elem::TABLE, |b| {
-            put_str(b, elem::SET, layout(Family::of(addr)).set);
-            nest(b, elem::ELEMENTS, |b| {
-                nest(b, list::ELEM, |b| {
-                    nest(b, elem::KEY, |b| match addr {
-                        IpAddr::V4(a) => put(b, uapi::VALUE, &a.octets()),
-                        IpAddr::V6(a) => put(b, uapi::VALUE, &a.octets()),
-                    });
-                });
-            });
-        });
+        let flags = if kind == message::NEW_ELEM { NlmF::CREATE } else { NlmF::empty() };
+        let value = match addr {
+            IpAddr::V4(a) => attr(uapi::VALUE, a.octets()),
+            IpAddr::V6(a) => attr(uapi::VALUE, a.octets()),
+        };
+        let element = nested(list::ELEM, [nested(elem::KEY, [value])]);
+        let attrs = [attr(elem::SET, layout(Family::of(addr)).set), nested(elem::ELEMENTS, [element])];
+        self.push(kind, flags, elem::TABLE, attrs);
     }
 }
 
-/// NLM_F_APPEND: adds a rule at the end of its chain.
-const APPEND: u16 = 0x800;
-
-/// struct nfgenmsg.
-pub(super) fn header(b: &mut Vec<u8>, family: u8, resource: u16) {
-    b.extend_from_slice(&[family, 0]);
-    b.extend_from_slice(&resource.to_be_bytes());
+/// Returns the message that begins or ends a transaction.
+fn marker(kind: u16) -> Request {
+    Request { kind, flags: NlmF::empty(), body: body(0, uapi::SUBSYSTEM, []) }
 }

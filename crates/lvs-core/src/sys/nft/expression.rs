@@ -1,72 +1,59 @@
 //! Encodes the expressions of nftables rules.
 
 use crate::addr::Family;
-use crate::nlattr::{nest, put, put_str};
+use crate::nlattr::{attr, nested};
+use crate::sys::nft::encode::{Attr, number};
 use crate::sys::nft::family::{FamilyLayout, layout};
 use crate::sys::nft::uapi::{self, expr, list};
 
-/// Appends a 32-bit attribute in network byte order, as nftables expects.
-pub(super) fn number(b: &mut Vec<u8>, kind: u16, value: u32) {
-    put(b, kind, &value.to_be_bytes());
+fn expression(name: &str, data: impl IntoIterator<Item = Attr>) -> Attr {
+    nested(list::ELEM, [attr(expr::NAME, name), nested(expr::DATA, data)])
 }
 
-fn expression(b: &mut Vec<u8>, name: &str, fill: impl FnOnce(&mut Vec<u8>)) {
-    nest(b, list::ELEM, |b| {
-        put_str(b, expr::NAME, name);
-        nest(b, expr::DATA, fill);
-    });
+fn load_meta(key: u32) -> Attr {
+    expression("meta", [number(expr::META_DREG, uapi::REGISTER), number(expr::META_KEY, key)])
 }
 
-fn meta_is(b: &mut Vec<u8>, key: u32, value: u8) {
-    expression(b, "meta", |b| {
-        number(b, expr::META_DREG, uapi::REGISTER);
-        number(b, expr::META_KEY, key);
-    });
-    equals(b, value);
+fn load_payload(base: u32, offset: u32, len: u32) -> Attr {
+    let data = [
+        number(expr::PAYLOAD_DREG, uapi::REGISTER),
+        number(expr::PAYLOAD_BASE, base),
+        number(expr::PAYLOAD_OFFSET, offset),
+        number(expr::PAYLOAD_LEN, len),
+    ];
+    expression("payload", data)
 }
 
-fn equals(b: &mut Vec<u8>, value: u8) {
-    expression(b, "cmp", |b| {
-        number(b, expr::CMP_SREG, uapi::REGISTER);
-        number(b, expr::CMP_OP, 0);
-        nest(b, expr::CMP_DATA, |b| put(b, uapi::VALUE, &[value]));
-    });
+fn equals(value: u8) -> Attr {
+    let value = nested(expr::CMP_DATA, [attr(uapi::VALUE, value)]);
+    expression("cmp", [number(expr::CMP_SREG, uapi::REGISTER), number(expr::CMP_OP, 0), value])
 }
 
-fn load(b: &mut Vec<u8>, base: u32, offset: u32, len: u32) {
-    expression(b, "payload", |b| {
-        number(b, expr::PAYLOAD_DREG, uapi::REGISTER);
-        number(b, expr::PAYLOAD_BASE, base);
-        number(b, expr::PAYLOAD_OFFSET, offset);
-        number(b, expr::PAYLOAD_LEN, len);
-    });
-}
-
-fn verdict(b: &mut Vec<u8>, code: u32) {
-    expression(b, "immediate", |b| {
-        number(b, expr::IMMEDIATE_DREG, 0);
-        nest(b, expr::IMMEDIATE_DATA, |b| {
-            nest(b, uapi::VERDICT, |b| number(b, uapi::VERDICT_CODE, code));
-        });
-    });
+fn verdict(code: u32) -> Attr {
+    let verdict = nested(uapi::VERDICT, [number(uapi::VERDICT_CODE, code)]);
+    expression("immediate", [number(expr::IMMEDIATE_DREG, 0), nested(expr::IMMEDIATE_DATA, [verdict])])
 }
 
 /// `meta nfproto ipv6 meta l4proto ipv6-icmp icmpv6 type KIND accept`
-pub(super) fn accept_discovery(b: &mut Vec<u8>, kind: u8) {
-    meta_is(b, uapi::META_NFPROTO, layout(Family::Inet6).number);
-    meta_is(b, uapi::META_L4PROTO, uapi::ICMPV6);
-    load(b, uapi::TRANSPORT, 0, 1);
-    equals(b, kind);
-    verdict(b, uapi::ACCEPT);
+pub(super) fn accept_discovery(kind: u8) -> Vec<Attr> {
+    vec![
+        load_meta(uapi::META_NFPROTO),
+        equals(layout(Family::Inet6).number),
+        load_meta(uapi::META_L4PROTO),
+        equals(uapi::ICMPV6),
+        load_payload(uapi::TRANSPORT, 0, 1),
+        equals(kind),
+        verdict(uapi::ACCEPT),
+    ]
 }
 
 /// `ip daddr @SET drop`
-pub(super) fn drop_listed(b: &mut Vec<u8>, family: &FamilyLayout) {
-    meta_is(b, uapi::META_NFPROTO, family.number);
-    load(b, uapi::NETWORK, family.destination, family.len);
-    expression(b, "lookup", |b| {
-        put_str(b, expr::LOOKUP_SET, family.set);
-        number(b, expr::LOOKUP_SREG, uapi::REGISTER);
-    });
-    verdict(b, uapi::DROP);
+pub(super) fn drop_listed(family: &FamilyLayout) -> Vec<Attr> {
+    vec![
+        load_meta(uapi::META_NFPROTO),
+        equals(family.number),
+        load_payload(uapi::NETWORK, family.destination, family.len),
+        expression("lookup", [attr(expr::LOOKUP_SET, family.set), number(expr::LOOKUP_SREG, uapi::REGISTER)]),
+        verdict(uapi::DROP),
+    ]
 }

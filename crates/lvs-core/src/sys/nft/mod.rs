@@ -1,6 +1,7 @@
 //! nftables over netlink: a table that drops packets to chosen addresses, and queries about the host's other tables.
 
 mod drop_table;
+mod encode;
 mod expression;
 mod family;
 mod query;

@@ -5,12 +5,14 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::sync::OnceLock;
 
+use neli::types::{Buffer, GenlBuffer};
 use nix::errno::Errno;
 
-use super::drop_table::{CHAIN, header};
+use super::drop_table::CHAIN;
+use super::encode::{self, HEADER_BYTES};
 use super::uapi::{self, chain, message};
 use crate::addr::Family;
-use crate::nlattr::attrs;
+use crate::nlattr::{parse, text};
 use crate::sys::netlink::{Netlink, NetlinkError};
 
 /// Returns true if nftables is loaded or built in. Does not trigger loading the module.
@@ -36,8 +38,7 @@ pub fn any_table() -> Result<bool, NetlinkError> {
     if !is_loaded() {
         return Ok(false);
     }
-    let mut body = Vec::new();
-    header(&mut body, 0, 0);
+    let body = encode::body(0, 0, []);
     let mut any = false;
     let result = Netlink::netfilter().map_err(NetlinkError::from).and_then(|mut netlink| {
         netlink.dump(uapi::SUBSYSTEM << 8 | message::GET_TABLE, &body, |_| any = true)
@@ -84,8 +85,7 @@ impl InputChain {
 pub fn input_chains() -> Result<Vec<InputChain>, NetlinkError> {
     let mut found = Vec::new();
     if any_table()? {
-        let mut body = Vec::new();
-        header(&mut body, 0, 0);
+        let body = encode::body(0, 0, []);
         let mut netlink = Netlink::netfilter()?;
         netlink
             .dump(uapi::SUBSYSTEM << 8 | message::GET_CHAIN, &body, |m| found.extend(input_chain(m.body)))?;
@@ -94,11 +94,12 @@ pub fn input_chains() -> Result<Vec<InputChain>, NetlinkError> {
 }
 
 fn input_chain(body: &[u8]) -> Option<InputChain> {
-    let attr = |kind| attrs(body.get(4..)?).find(|a| a.kind == kind);
-    let hook = attr(chain::HOOK)?.nested().find(|a| a.kind == chain::HOOK_NUMBER)?;
-    let text = |kind| attr(kind).and_then(|a| a.text()).map(str::to_owned);
-    let found = InputChain { family: *body.first()?, table: text(chain::TABLE)?, name: text(chain::NAME)? };
-    let is_input = hook.payload == uapi::LOCAL_IN.to_be_bytes();
+    let attrs: GenlBuffer<u16, Buffer> = parse(body.get(HEADER_BYTES..)?)?;
+    let attrs = attrs.get_attr_handle();
+    let hook = attrs.get_nested_attributes(chain::HOOK).ok()?.get_attr_payload_as(chain::HOOK_NUMBER).ok()?;
+    let name = |kind| attrs.get_attribute(kind).and_then(text).map(str::to_owned);
+    let found = InputChain { family: *body.first()?, table: name(chain::TABLE)?, name: name(chain::NAME)? };
+    let is_input = u32::from_be(hook) == uapi::LOCAL_IN;
     (is_input && [uapi::INET, uapi::IPV4, uapi::IPV6].contains(&found.family) && found.name != CHAIN)
         .then_some(found)
 }

@@ -6,15 +6,14 @@ use super::family::layout;
 use super::query::is_built_in;
 use super::*;
 use crate::addr::Family;
-use crate::nlattr::attrs;
+use crate::nlattr::text;
 use crate::sys::nft::uapi::expr;
 
 #[test]
 fn drop_rule_uses_the_set_of_its_family() {
-    let mut b = Vec::new();
-    expression::drop_listed(&mut b, &layout(Family::Inet6));
-    let names: Vec<_> = attrs(&b)
-        .filter_map(|e| e.nested().find(|a| a.kind == expr::NAME).and_then(|a| a.text().map(str::to_owned)))
+    let names: Vec<_> = expression::drop_listed(&layout(Family::Inet6))
+        .iter()
+        .filter_map(|e| e.get_attr_handle().ok()?.get_attribute(expr::NAME).and_then(text).map(str::to_owned))
         .collect();
     assert_eq!(names, ["meta", "cmp", "payload", "lookup", "immediate"]);
     assert_eq!(layout(Family::of("10.0.0.1".parse().unwrap())).set, "vips4");

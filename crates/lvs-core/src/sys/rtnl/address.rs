@@ -2,16 +2,17 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use neli::attr::Attribute;
 use neli::consts::rtnl::{Ifa, RtAddrFamily, RtScope};
-use neli::rtnl::{Ifaddrmsg, IfaddrmsgBuilder};
+use neli::rtnl::{Ifaddrmsg, IfaddrmsgBuilder, Rtattr};
+use neli::types::{Buffer, RtBuffer};
 
 use super::header;
 use crate::addr::{Family, Prefix};
-use crate::nlattr;
-use crate::nlattr::Attr;
+use crate::nlattr::{parse, payload, rtattr, text};
 
 /// The attribute that says which program has added an address.
-const IFA_PROTO: u16 = 11;
+const IFA_PROTO: Ifa = Ifa::UnrecognizedConst(11);
 
 /// An address of an interface. The kernel chooses defaults for the fields that are `None`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,45 +81,46 @@ impl Address {
 
     /// Encodes the body of RTM_NEWADDR or RTM_DELADDR.
     pub(super) fn encode(&self) -> Vec<u8> {
+        self.encode_with_protocol(None)
+    }
+
+    pub(super) fn encode_with_protocol(&self, protocol: Option<u8>) -> Vec<u8> {
         let message = IfaddrmsgBuilder::default()
             .ifa_family(header::encode_family(Family::of(self.prefix.addr)))
             .ifa_prefixlen(self.prefix.len)
             .ifa_scope(RtScope::from(self.scope))
             .ifa_index(self.link);
-        let mut b = header::encode(message.build());
-        nlattr::put(&mut b, u16::from(Ifa::Local), &octets(self.prefix.addr));
-        nlattr::put(&mut b, u16::from(Ifa::Address), &octets(self.peer.unwrap_or(self.prefix.addr)));
+        let mut attrs = RtBuffer::new();
+        attrs.push(rtattr(Ifa::Local, octets(self.prefix.addr)));
+        attrs.push(rtattr(Ifa::Address, octets(self.peer.unwrap_or(self.prefix.addr))));
         if let Some(broadcast) = self.broadcast {
-            nlattr::put(&mut b, u16::from(Ifa::Broadcast), &broadcast.octets());
+            attrs.push(rtattr(Ifa::Broadcast, broadcast.octets()));
         }
         if let Some(label) = &self.label {
-            nlattr::put_str(&mut b, u16::from(Ifa::Label), label);
+            attrs.push(rtattr(Ifa::Label, label.as_str()));
         }
         if self.flags != 0 {
-            nlattr::put_u32(&mut b, u16::from(Ifa::Flags), self.flags);
+            attrs.push(rtattr(Ifa::Flags, self.flags));
         }
         if let Some((preferred, valid)) = self.lifetimes {
             // struct ifa_cacheinfo: preferred, valid, and two stamps that the kernel fills.
-            let words = [preferred, valid, 0, 0].map(u32::to_ne_bytes);
-            nlattr::put(&mut b, u16::from(Ifa::Cacheinfo), words.as_flattened());
+            attrs.push(rtattr(Ifa::Cacheinfo, vec![preferred, valid, 0, 0]));
         }
-        b
-    }
-
-    pub(super) fn encode_with_protocol(&self, protocol: u8) -> Vec<u8> {
-        let mut body = self.encode();
-        nlattr::put_u8(&mut body, IFA_PROTO, protocol);
-        body
+        if let Some(protocol) = protocol {
+            attrs.push(rtattr(IFA_PROTO, protocol));
+        }
+        header::encode(message.rtattrs(attrs).build())
     }
 
     pub(super) fn decode_protocol(body: &[u8]) -> Option<u8> {
-        let (_, attributes) = header::decode::<Ifaddrmsg>(body)?;
-        nlattr::attrs(attributes).find(|a| a.kind == IFA_PROTO)?.u8()
+        let message: Ifaddrmsg = parse(body)?;
+        let protocol = message.rtattrs().iter().find(|a| u16::from(a.rta_type()) == u16::from(IFA_PROTO))?;
+        protocol.get_payload_as().ok()
     }
 
     /// Parses the body of RTM_NEWADDR or RTM_DELADDR. Returns `None` for other families.
     pub(super) fn decode(body: &[u8]) -> Option<Self> {
-        let (message, attributes) = header::decode::<Ifaddrmsg>(body)?;
+        let message: Ifaddrmsg = parse(body)?;
         let family = header::decode_family(*message.ifa_family())?;
         let unspecified = match family {
             Family::Inet => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
@@ -128,7 +130,7 @@ impl Address {
             Self::new(*message.ifa_index(), Prefix { addr: unspecified, len: *message.ifa_prefixlen() });
         (it.scope, it.flags) = (u8::from(*message.ifa_scope()), message.ifa_flags().bits().into());
         let mut local = None;
-        nlattr::attrs(attributes).for_each(|a| it.take(a, &mut local));
+        message.rtattrs().iter().for_each(|a| it.take(a, &mut local));
         // IFA_ADDRESS is the peer if IFA_LOCAL is present, and the local address otherwise.
         let other = it.peer.take();
         it.prefix.addr = local.or(other)?;
@@ -136,16 +138,16 @@ impl Address {
         Some(it)
     }
 
-    fn take(&mut self, a: Attr<'_>, local: &mut Option<IpAddr>) {
-        match Ifa::from(a.kind) {
-            Ifa::Local => *local = ip(a.payload),
-            Ifa::Address => self.peer = ip(a.payload),
-            Ifa::Broadcast => self.broadcast = a.payload.first_chunk().map(|b| Ipv4Addr::from(*b)),
-            Ifa::Label => self.label = a.text().map(str::to_owned),
-            Ifa::Flags => self.flags = a.u32().unwrap_or(self.flags),
+    fn take(&mut self, a: &Rtattr<Ifa, Buffer>, local: &mut Option<IpAddr>) {
+        match a.rta_type() {
+            Ifa::Local => *local = ip(payload(a)),
+            Ifa::Address => self.peer = ip(payload(a)),
+            Ifa::Broadcast => self.broadcast = a.get_payload_as::<[u8; 4]>().ok().map(Ipv4Addr::from),
+            Ifa::Label => self.label = text(a).map(str::to_owned),
+            Ifa::Flags => self.flags = a.get_payload_as().unwrap_or(self.flags),
             Ifa::Cacheinfo => {
-                let word = |i: usize| a.payload.get(i..i + 4)?.first_chunk().map(|b| u32::from_ne_bytes(*b));
-                self.lifetimes = word(0).zip(word(4));
+                let words: Vec<u32> = a.get_payload_as_with_len().unwrap_or_default();
+                self.lifetimes = words.first_chunk().map(|&[preferred, valid]| (preferred, valid));
             }
             _ => {}
         }

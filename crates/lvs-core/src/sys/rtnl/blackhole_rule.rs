@@ -2,12 +2,13 @@
 
 use std::net::IpAddr;
 
-use neli::consts::rtnl::{FrAct, RtTable};
+use neli::consts::rtnl::{FrAct, Frattr, RtTable};
 use neli::rtnl::{Fibmsg, FibmsgBuilder};
+use neli::types::RtBuffer;
 
 use super::header;
 use crate::addr::Family;
-use crate::nlattr;
+use crate::nlattr::{parse, payload, rtattr};
 use crate::sys::rtnl::address::{ip, octets};
 
 /// IPPROTO_TCP.
@@ -17,16 +18,6 @@ const TCP: u8 = 6;
 const PRIORITY: u32 = 112;
 /// Marks the rule so that a later run can remove it. No other program uses VRRP's protocol number here.
 const RULE_PROTOCOL: u8 = 112;
-
-/// FRA_*.
-mod fra {
-    pub(super) const SRC: u16 = 2;
-    pub(super) const IIFNAME: u16 = 3;
-    pub(super) const PRIORITY: u16 = 6;
-    pub(super) const PROTOCOL: u16 = 21;
-    pub(super) const IP_PROTO: u16 = 22;
-    pub(super) const SPORT_RANGE: u16 = 23;
-}
 
 /// A blackhole rule for the TCP packets that this host sends from an address and port. Packets that IPVS forwards are
 /// not affected.
@@ -41,55 +32,47 @@ pub struct Mute {
 impl Mute {
     /// Encodes an RTM_GETRULE that lists the rules of a family.
     pub(super) fn query(family: Family) -> Vec<u8> {
-        encode_header(family, 0, FrAct::Unspec)
+        header::encode(rule_header(family, 0, FrAct::Unspec).build())
     }
 
     /// Encodes the body of RTM_NEWRULE or RTM_DELRULE.
     pub(super) fn encode(&self) -> Vec<u8> {
         let family = Family::of(self.from);
-        let mut b = encode_header(family, family.host_prefix(), FrAct::FrActBlackhole);
-        nlattr::put(&mut b, fra::SRC, &octets(self.from));
-        nlattr::put_str(&mut b, fra::IIFNAME, "lo");
-        nlattr::put_u32(&mut b, fra::PRIORITY, PRIORITY);
-        nlattr::put_u8(&mut b, fra::PROTOCOL, RULE_PROTOCOL);
-        nlattr::put_u8(&mut b, fra::IP_PROTO, TCP);
+        let message = rule_header(family, family.host_prefix(), FrAct::FrActBlackhole);
+        let mut attrs = RtBuffer::new();
+        attrs.push(rtattr(Frattr::Src, octets(self.from)));
+        attrs.push(rtattr(Frattr::Iifname, "lo"));
+        attrs.push(rtattr(Frattr::Priority, PRIORITY));
+        attrs.push(rtattr(Frattr::Protocol, RULE_PROTOCOL));
+        attrs.push(rtattr(Frattr::IpProto, TCP));
         if self.port != 0 {
-            let [low, high] = self.port.to_ne_bytes();
-            nlattr::put(&mut b, fra::SPORT_RANGE, &[low, high, low, high]);
+            attrs.push(rtattr(Frattr::SportRange, vec![self.port, self.port]));
         }
-        b
+        header::encode(message.rtattrs(attrs).build())
     }
 
     /// Parses the body of RTM_NEWRULE. Returns `None` for rules of other programs.
     pub(super) fn decode(body: &[u8]) -> Option<Self> {
-        let (message, attributes) = header::decode::<Fibmsg>(body)?;
-        let (mut from, mut port, mut origin, mut protocol) = (None, None, None, None);
-        for a in nlattr::attrs(attributes) {
-            match a.kind {
-                fra::SRC => from = ip(a.payload),
-                fra::PROTOCOL => origin = a.u8(),
-                fra::IP_PROTO => protocol = a.u8(),
-                fra::SPORT_RANGE => port = a.payload.first_chunk().map(|p| u16::from_ne_bytes(*p)),
-                _ => {}
-            }
-        }
+        let message: Fibmsg = parse(body)?;
+        let attrs = message.rtattrs().get_attr_handle();
+        let byte = |kind| attrs.get_attr_payload_as::<u8>(kind).ok();
         // A kernel that does not support protocol and port selectors lists the rule without them.
         let ours = *message.fib_action() == FrAct::FrActBlackhole
-            && origin == Some(RULE_PROTOCOL)
-            && protocol == Some(TCP);
-        ours.then_some(Self { from: from?, port: port.unwrap_or(0) })
+            && byte(Frattr::Protocol) == Some(RULE_PROTOCOL)
+            && byte(Frattr::IpProto) == Some(TCP);
+        let from = ip(payload(attrs.get_attribute(Frattr::Src)?))?;
+        ours.then_some(Self { from, port: attrs.get_attr_payload_as(Frattr::SportRange).unwrap_or(0) })
     }
 }
 
-fn encode_header(family: Family, source_len: u8, action: FrAct) -> Vec<u8> {
-    let message = FibmsgBuilder::default()
+fn rule_header(family: Family, source_len: u8, action: FrAct) -> FibmsgBuilder {
+    FibmsgBuilder::default()
         .fib_family(header::encode_family(family))
         .fib_dst_len(0)
         .fib_src_len(source_len)
         .fib_tos(0)
         .fib_table(RtTable::Unspec)
-        .fib_action(action);
-    header::encode(message.build())
+        .fib_action(action)
 }
 
 #[cfg(test)]

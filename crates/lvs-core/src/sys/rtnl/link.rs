@@ -1,13 +1,13 @@
 //! Network interfaces and their rtnetlink encoding.
 
+use neli::attr::Attribute;
 use neli::consts::rtnl::{Iff, Ifla, IflaInfo, RtAddrFamily, Tca};
-use neli::rtnl::{Ifinfomsg, IfinfomsgBuilder, TcmsgBuilder};
-use nix::libc;
+use neli::rtnl::{Ifinfomsg, IfinfomsgBuilder, Rtattr, TcmsgBuilder};
+use neli::types::Buffer;
 
 use super::header;
 use crate::addr::{Family, Mac};
-use crate::nlattr;
-use crate::nlattr::Attr;
+use crate::nlattr::{parse, payload, rtattr, rtattr_nested, text};
 
 /// How a macvlan exchanges frames with the other macvlans of its parent (`MACVLAN_MODE_*`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,29 +61,23 @@ impl Link {
 
     /// Encodes an RTM_NEWLINK that creates a virtual interface.
     pub(super) fn create(name: &str, kind: &str) -> Vec<u8> {
-        let mut b = Self::at(0);
-        nlattr::put_str(&mut b, u16::from(Ifla::Ifname), name);
-        nlattr::nest(&mut b, u16::from(Ifla::Linkinfo), |b| {
-            nlattr::put_str(b, u16::from(IflaInfo::Kind), kind);
-        });
-        b
+        Self::named(name, [rtattr_nested(Ifla::Linkinfo, [rtattr(IflaInfo::Kind, kind)])])
     }
 
     /// Encodes an RTM_NEWLINK that creates a macvlan.
     pub(super) fn macvlan(name: &str, on: u32, mac: Mac, group: u32, mode: MacvlanMode) -> Vec<u8> {
         const IFLA_MACVLAN_MODE: u16 = 1;
-        let mut b = Self::at(0);
-        nlattr::put_str(&mut b, u16::from(Ifla::Ifname), name);
-        nlattr::put(&mut b, u16::from(Ifla::Address), &mac.0);
-        nlattr::put_u32(&mut b, u16::from(Ifla::Link), on);
-        nlattr::put_u32(&mut b, u16::from(Ifla::Group), group);
-        nlattr::nest(&mut b, u16::from(Ifla::Linkinfo), |b| {
-            nlattr::put_str(b, u16::from(IflaInfo::Kind), "macvlan");
-            nlattr::nest(b, u16::from(IflaInfo::Data), |b| {
-                nlattr::put_u32(b, IFLA_MACVLAN_MODE, mode as u32);
-            });
-        });
-        b
+        let info = [
+            rtattr(IflaInfo::Kind, "macvlan"),
+            rtattr_nested(IflaInfo::Data, [rtattr(IFLA_MACVLAN_MODE, mode as u32)]),
+        ];
+        let attrs = [
+            rtattr(Ifla::Address, mac.0),
+            rtattr(Ifla::Link, on),
+            rtattr(Ifla::Group, group),
+            rtattr_nested(Ifla::Linkinfo, info),
+        ];
+        Self::named(name, attrs)
     }
 
     /// Encodes an RTM_SETLINK that changes the sysctl `name` of an interface. Returns `None` for other sysctls than those
@@ -91,26 +85,25 @@ impl Link {
     pub(super) fn sysctl(interface: &str, family: Family, name: &str, value: i32) -> Option<Vec<u8>> {
         const IFLA_INET_CONF: u16 = 1;
         const IFLA_INET6_ADDR_GEN_MODE: u16 = 8;
-        let mut setting = Vec::new();
         // The numbers are the `IPV4_DEVCONF_*` constants of linux/ip.h.
-        let mut ipv4 =
-            |id| nlattr::nest(&mut setting, IFLA_INET_CONF, |b| nlattr::put(b, id, &value.to_ne_bytes()));
-        match (family, name) {
+        let ipv4 = |id: u16| rtattr_nested(IFLA_INET_CONF, [rtattr(id, value)]);
+        let setting = match (family, name) {
             (Family::Inet, "rp_filter") => ipv4(8),
             (Family::Inet, "tag") => ipv4(12),
             (Family::Inet, "arp_ignore") => ipv4(19),
             (Family::Inet, "promote_secondaries") => ipv4(20),
             (Family::Inet, "accept_local") => ipv4(23),
-            (Family::Inet6, "addr_gen_mode") => {
-                nlattr::put(&mut setting, IFLA_INET6_ADDR_GEN_MODE, &[value.try_into().ok()?]);
-            }
+            (Family::Inet6, "addr_gen_mode") => rtattr(IFLA_INET6_ADDR_GEN_MODE, u8::try_from(value).ok()?),
             _ => return None,
-        }
-        let family = if family == Family::Inet { libc::AF_INET } else { libc::AF_INET6 };
-        let mut b = Self::at(0);
-        nlattr::put_str(&mut b, u16::from(Ifla::Ifname), interface);
-        nlattr::nest(&mut b, libc::IFLA_AF_SPEC, |b| nlattr::nest(b, family as u16, |b| b.extend(&setting)));
-        Some(b)
+        };
+        let settings = rtattr_nested(family.number(), [setting]);
+        Some(Self::named(interface, [rtattr_nested(Ifla::AfSpec, [settings])]))
+    }
+
+    /// Encodes a request that identifies the interface by its name.
+    pub(super) fn named(name: &str, attrs: impl IntoIterator<Item = Rtattr<Ifla, Buffer>>) -> Vec<u8> {
+        let attrs = [rtattr(Ifla::Ifname, name)].into_iter().chain(attrs);
+        header::encode(select(0).rtattrs(attrs.collect()).build())
     }
 
     /// Encodes the interface selector of RTM_GETLINK and RTM_DELLINK. Index 0 selects no interface.
@@ -126,15 +119,14 @@ impl Link {
             .tcm_ifindex(index as i32)
             .tcm_handle(0)
             .tcm_parent(ROOT)
-            .tcm_info(0);
-        let mut b = header::encode(message.build());
-        nlattr::put_str(&mut b, u16::from(Tca::Kind), "blackhole");
-        b
+            .tcm_info(0)
+            .rtattrs([rtattr(Tca::Kind, "blackhole")].into_iter().collect());
+        header::encode(message.build())
     }
 
-    /// Parses the body of RTM_NEWLINK or RTM_DELLINK. Returns `None` if it is too short.
+    /// Parses the body of RTM_NEWLINK or RTM_DELLINK. Returns `None` if it is truncated.
     pub(super) fn decode(body: &[u8]) -> Option<Self> {
-        let (message, attributes) = header::decode::<Ifinfomsg>(body)?;
+        let message: Ifinfomsg = parse(body)?;
         let has = |flag| message.ifi_flags().contains(flag);
         let mut link = Self {
             index: *message.ifi_index() as u32,
@@ -144,24 +136,26 @@ impl Link {
             loopback: has(Iff::LOOPBACK),
             ..Self::default()
         };
-        nlattr::attrs(attributes).for_each(|a| link.take(a));
+        message.rtattrs().iter().for_each(|a| link.take(a));
         Some(link)
     }
 
-    fn take(&mut self, a: Attr<'_>) {
-        match Ifla::from(a.kind) {
-            Ifla::Ifname => self.name = a.text().unwrap_or_default().to_owned(),
-            Ifla::Address => self.mac = a.payload.try_into().ok().map(Mac),
-            Ifla::Master => self.master = a.u32(),
-            Ifla::Link => self.parent = a.u32(),
-            Ifla::Group => self.group = a.u32().unwrap_or(0),
-            Ifla::Linkinfo => {
-                let kind = a.nested().find(|a| IflaInfo::from(a.kind) == IflaInfo::Kind);
-                self.kind = kind.and_then(|a| a.text()).map(str::to_owned);
-            }
+    fn take(&mut self, a: &Rtattr<Ifla, Buffer>) {
+        match a.rta_type() {
+            Ifla::Ifname => self.name = text(a).unwrap_or_default().to_owned(),
+            Ifla::Address => self.mac = payload(a).try_into().ok().map(Mac),
+            Ifla::Master => self.master = a.get_payload_as().ok(),
+            Ifla::Link => self.parent = a.get_payload_as().ok(),
+            Ifla::Group => self.group = a.get_payload_as().unwrap_or(0),
+            Ifla::Linkinfo => self.kind = kind(a),
             _ => {}
         }
     }
+}
+
+/// Reads the kind of a virtual link from IFLA_LINKINFO.
+fn kind(info: &Rtattr<Ifla, Buffer>) -> Option<String> {
+    info.get_attr_handle().ok()?.get_attribute(IflaInfo::Kind).and_then(text).map(str::to_owned)
 }
 
 fn select(index: u32) -> IfinfomsgBuilder {

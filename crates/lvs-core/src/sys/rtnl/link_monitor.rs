@@ -4,10 +4,11 @@ use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 
 use neli::consts::rtnl::Rtm;
+use neli::types::{Buffer, RtBuffer};
 use nix::errno::Errno;
 
 use super::{Address, Link};
-use crate::nlattr;
+use crate::nlattr::parse;
 use crate::sys::netlink::{Message, Netlink, NetlinkError};
 
 /// The RTNLGRP_* groups for links, IPv4 and IPv6 addresses, and IPv4 interface settings.
@@ -15,8 +16,7 @@ const LINK: u32 = 1;
 const IPV4_ADDRESS: u32 = 5;
 const IPV6_ADDRESS: u32 = 9;
 const IPV4_SETTINGS: u32 = 24;
-/// `RTM_NEWNETCONF`, the message type that reports a change of per-interface settings such as `rp_filter`.
-const NEW_SETTINGS: u16 = 80;
+/// The size of `struct netconfmsg`, which neli lacks.
 const SETTINGS_HEADER: usize = 4;
 const SETTINGS_LINK: u16 = 1;
 const SETTINGS_REVERSE_PATH: u16 = 3;
@@ -64,23 +64,22 @@ impl Monitor {
 }
 
 fn change(m: Message<'_>) -> Option<Change> {
-    if m.kind == NEW_SETTINGS {
-        return reverse_path(m.body);
-    }
     match Rtm::from(m.kind) {
         Rtm::Newlink => Link::decode(m.body).map(Change::Link),
         Rtm::Dellink => Link::decode(m.body).map(Change::LinkGone),
         Rtm::Newaddr => Address::decode(m.body).map(Change::Address),
         Rtm::Deladdr => Address::decode(m.body).map(Change::AddressGone),
+        Rtm::Newnetconf => reverse_path(m.body),
         _ => None,
     }
 }
 
 /// Extracts a change of `rp_filter` from RTM_NEWNETCONF, and ignores other settings.
 fn reverse_path(body: &[u8]) -> Option<Change> {
-    let attrs = || nlattr::attrs(body.get(SETTINGS_HEADER..).unwrap_or_default());
-    attrs().find(|a| a.kind == SETTINGS_REVERSE_PATH)?;
-    let link = attrs().find(|a| a.kind == SETTINGS_LINK)?.u32()?;
+    let attrs: RtBuffer<u16, Buffer> = parse(body.get(SETTINGS_HEADER..)?)?;
+    let attrs = attrs.get_attr_handle();
+    attrs.get_attribute(SETTINGS_REVERSE_PATH)?;
+    let link: u32 = attrs.get_attr_payload_as(SETTINGS_LINK).ok()?;
     // `all` and `default` have negative numbers.
     Some(Change::ReversePath(Some(link).filter(|link| i32::try_from(*link).is_ok())))
 }

@@ -2,10 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+use neli::consts::nl::NlmF;
 use neli::consts::rtnl::{Ifla, IflaInfo, Rtm};
+use neli::rtnl::Ifinfomsg;
 
 use super::{Link, Rtnl};
-use crate::nlattr::{self, Attr};
+use crate::nlattr::{parse, text};
 use crate::routing::{Entry, Namespace, Resolved};
 use crate::sys::file;
 use crate::text::integer::c_unsigned;
@@ -49,20 +51,16 @@ impl Rtnl {
     }
 
     fn link_message(&mut self, name: &str) -> Option<Vec<u8>> {
-        let mut query = Link::at(0);
-        nlattr::put_str(&mut query, Ifla::Ifname.into(), name);
-        self.netlink.request(Rtm::Getlink.into(), 0, &query).ok()?
+        self.netlink.request(Rtm::Getlink.into(), NlmF::empty(), &Link::named(name, [])).ok()?
     }
 }
 
 fn vrf_table(link: &[u8]) -> Option<u32> {
-    fn find(attributes: &[u8], kind: impl Into<u16>) -> Option<Attr<'_>> {
-        let kind = kind.into();
-        nlattr::attrs(attributes).find(|a| a.kind == kind)
-    }
-    let info = find(link.get(Link::at(0).len()..)?, Ifla::Linkinfo)?.payload;
-    find(info, IflaInfo::Kind)?.text().filter(|kind| *kind == "vrf")?;
-    find(find(info, IflaInfo::Data)?.payload, IFLA_VRF_TABLE)?.u32()
+    let message: Ifinfomsg = parse(link)?;
+    let attrs = message.rtattrs().get_attr_handle();
+    let info = attrs.get_nested_attributes(Ifla::Linkinfo).ok()?;
+    text(info.get_attribute(IflaInfo::Kind)?).filter(|kind| *kind == "vrf")?;
+    info.get_nested_attributes(IflaInfo::Data).ok()?.get_attr_payload_as(IFLA_VRF_TABLE).ok()
 }
 
 /// Searches the file `database` and the files `database.d/*.conf`, which have lines such as `100 uplink`.

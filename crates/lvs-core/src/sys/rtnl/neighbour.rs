@@ -7,17 +7,16 @@ use neli::rtnl::{Ndmsg, NdmsgBuilder};
 
 use super::header;
 use crate::addr::{Family, Mac};
-use crate::nlattr;
+use crate::nlattr::{parse, payload, rtattr};
 use crate::sys::rtnl::address::{ip, octets};
 
-fn encode_header(family: Family, link: u32, flags: Ntf) -> Vec<u8> {
-    let message = NdmsgBuilder::default()
+fn neighbour_header(family: Family, link: u32, flags: Ntf) -> NdmsgBuilder {
+    NdmsgBuilder::default()
         .ndm_family(header::encode_family(family))
         .ndm_index(link as i32)
         .ndm_state(Nud::empty())
         .ndm_flags(flags)
-        .ndm_type(Rtn::Unspec);
-    header::encode(message.build())
+        .ndm_type(Rtn::Unspec)
 }
 
 /// A proxy ARP or proxy NDP entry: an address that the kernel answers for on behalf of another host.
@@ -32,22 +31,21 @@ pub struct Proxy {
 impl Proxy {
     /// Encodes an RTM_GETNEIGH that lists the proxy entries.
     pub(super) fn query(family: Family) -> Vec<u8> {
-        encode_header(family, 0, Ntf::PROXY)
+        header::encode(neighbour_header(family, 0, Ntf::PROXY).build())
     }
 
     /// Encodes the body of RTM_DELNEIGH.
     pub(super) fn encode(&self) -> Vec<u8> {
-        let mut b = encode_header(Family::of(self.addr), self.link, Ntf::PROXY);
-        nlattr::put(&mut b, u16::from(Nda::Dst), &octets(self.addr));
-        b
+        let message = neighbour_header(Family::of(self.addr), self.link, Ntf::PROXY);
+        let attrs = [rtattr(Nda::Dst, octets(self.addr))];
+        header::encode(message.rtattrs(attrs.into_iter().collect()).build())
     }
 
     /// Parses the body of RTM_NEWNEIGH. Returns `None` unless it is a proxy entry with an address.
     pub(super) fn decode(body: &[u8]) -> Option<Self> {
-        let (message, attributes) = header::decode::<Ndmsg>(body)?;
+        let message: Ndmsg = parse(body)?;
         let link = *message.ndm_index() as u32;
-        let mut attrs = nlattr::attrs(attributes);
-        let addr = attrs.find(|a| Nda::from(a.kind) == Nda::Dst).and_then(|a| ip(a.payload))?;
+        let addr = ip(payload(message.rtattrs().get_attr_handle().get_attribute(Nda::Dst)?))?;
         message.ndm_flags().contains(Ntf::PROXY).then_some(Self { link, addr })
     }
 }
@@ -66,22 +64,17 @@ pub struct Neighbour {
 impl Neighbour {
     /// Encodes an RTM_GETNEIGH that lists the neighbours.
     pub(super) fn query(family: Family) -> Vec<u8> {
-        encode_header(family, 0, Ntf::empty())
+        header::encode(neighbour_header(family, 0, Ntf::empty()).build())
     }
 
     /// Parses the body of RTM_NEWNEIGH. Returns `None` if the MAC address is unknown.
     pub(super) fn decode(body: &[u8]) -> Option<Self> {
-        let (message, attributes) = header::decode::<Ndmsg>(body)?;
+        let message: Ndmsg = parse(body)?;
         let link = *message.ndm_index() as u32;
-        let (mut addr, mut mac) = (None, None);
-        for a in nlattr::attrs(attributes) {
-            match Nda::from(a.kind) {
-                Nda::Dst => addr = ip(a.payload),
-                Nda::Lladdr => mac = a.payload.try_into().ok().map(Mac),
-                _ => {}
-            }
-        }
-        Some(Self { link, addr: addr?, mac: mac? })
+        let attrs = message.rtattrs().get_attr_handle();
+        let addr = ip(payload(attrs.get_attribute(Nda::Dst)?))?;
+        let mac = Mac(payload(attrs.get_attribute(Nda::Lladdr)?).try_into().ok()?);
+        Some(Self { link, addr, mac })
     }
 }
 

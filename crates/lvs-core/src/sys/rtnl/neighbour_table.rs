@@ -1,10 +1,11 @@
 //! Size and limits of the kernel's neighbour tables, which all network namespaces share.
 
 use neli::consts::rtnl::Rtm;
+use neli::types::{Buffer, RtBuffer};
 
 use super::Rtnl;
 use crate::addr::Family;
-use crate::nlattr;
+use crate::nlattr::{parse, payload};
 use crate::sys::netlink::NetlinkError;
 
 /// The length of struct ndtmsg.
@@ -29,13 +30,13 @@ pub struct NeighbourTable {
 impl NeighbourTable {
     /// Returns `None` for the per-interface messages that follow the table's own.
     fn decode(body: &[u8]) -> Option<Self> {
-        let attributes = body.get(HEADER_BYTES..)?;
-        let find = |kind| nlattr::attrs(attributes).find(|attribute| attribute.kind == kind);
-        let entries = find(NDTA_CONFIG)?.payload.get(ENTRIES_OFFSET..)?.first_chunk()?;
+        let attrs: RtBuffer<u16, Buffer> = parse(body.get(HEADER_BYTES..)?)?;
+        let attrs = attrs.get_attr_handle();
+        let entries = payload(attrs.get_attribute(NDTA_CONFIG)?).get(ENTRIES_OFFSET..)?.first_chunk()?;
         Some(Self {
             entries: u32::from_ne_bytes(*entries),
-            soft_limit: find(NDTA_THRESH2)?.u32()?,
-            hard_limit: find(NDTA_THRESH3)?.u32()?,
+            soft_limit: attrs.get_attr_payload_as(NDTA_THRESH2).ok()?,
+            hard_limit: attrs.get_attr_payload_as(NDTA_THRESH3).ok()?,
         })
     }
 }

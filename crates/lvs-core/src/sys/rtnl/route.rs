@@ -2,14 +2,14 @@
 
 use std::net::IpAddr;
 
-use neli::Header;
+use neli::attr::Attribute;
 use neli::consts::rtnl::{RtScope, RtTable, Rta, Rtn, Rtprot};
-use neli::rtnl::{Rtmsg, RtmsgBuilder};
+use neli::rtnl::{Rtattr, Rtmsg, RtmsgBuilder};
+use neli::types::{Buffer, RtBuffer};
 
 use super::header;
 use crate::addr::{Family, Prefix};
-use crate::nlattr;
-use crate::nlattr::Attr;
+use crate::nlattr::{parse, payload, rtattr};
 use crate::sys::rtnl::address::{ip, octets};
 
 /// Returns a header for `family` in which all other fields are zero.
@@ -94,15 +94,15 @@ impl Flow {
         let family = Family::of(self.to);
         let from_len = if self.from.is_some() { family.host_prefix() } else { 0 };
         let message = empty_header(family).rtm_dst_len(family.host_prefix()).rtm_src_len(from_len);
-        let mut b = header::encode(message.build());
-        nlattr::put(&mut b, u16::from(Rta::Dst), &octets(self.to));
+        let mut attrs = RtBuffer::new();
+        attrs.push(rtattr(Rta::Dst, octets(self.to)));
         if let Some(from) = self.from {
-            nlattr::put(&mut b, u16::from(Rta::Src), &octets(from));
+            attrs.push(rtattr(Rta::Src, octets(from)));
         }
         if let Some(on) = self.on {
-            nlattr::put_u32(&mut b, u16::from(Rta::Iif), on);
+            attrs.push(rtattr(Rta::Iif, on));
         }
-        b
+        header::encode(message.rtattrs(attrs).build())
     }
 }
 
@@ -144,29 +144,32 @@ impl Route {
             .rtm_protocol(Rtprot::from(self.protocol))
             .rtm_scope(RtScope::from(self.scope))
             .rtm_type(self.kind.encode());
-        let mut b = header::encode(message.build());
+        let mut attrs = RtBuffer::new();
         if self.to.len > 0 {
-            nlattr::put(&mut b, u16::from(Rta::Dst), &octets(self.to.addr));
+            attrs.push(rtattr(Rta::Dst, octets(self.to.addr)));
         }
-        nlattr::put_u32(&mut b, u16::from(Rta::Table), self.table);
+        attrs.push(rtattr(Rta::Table, self.table));
         if let Some(link) = self.link {
-            nlattr::put_u32(&mut b, u16::from(Rta::Oif), link);
+            attrs.push(rtattr(Rta::Oif, link));
         }
         if let Some(gateway) = self.gateway {
-            nlattr::put(&mut b, u16::from(Rta::Gateway), &octets(gateway));
+            attrs.push(rtattr(Rta::Gateway, octets(gateway)));
         }
         if let Some(source) = self.source {
-            nlattr::put(&mut b, u16::from(Rta::Prefsrc), &octets(source));
+            attrs.push(rtattr(Rta::Prefsrc, octets(source)));
         }
         if let Some(metric) = self.metric {
-            nlattr::put_u32(&mut b, u16::from(Rta::Priority), metric);
+            attrs.push(rtattr(Rta::Priority, metric));
         }
-        b
+        header::encode(message.rtattrs(attrs).build())
     }
 
     /// Parses the body of RTM_NEWROUTE or RTM_DELROUTE. Returns `None` for other families.
     pub(super) fn decode(body: &[u8]) -> Option<Self> {
-        let (message, attributes) = header::decode::<Rtmsg>(body)?;
+        Self::from_message(&parse(body)?)
+    }
+
+    fn from_message(message: &Rtmsg) -> Option<Self> {
         let any = match header::decode_family(*message.rtm_family())? {
             Family::Inet => IpAddr::from([0; 4]),
             Family::Inet6 => IpAddr::from([0; 16]),
@@ -182,30 +185,30 @@ impl Route {
             source: None,
             metric: None,
         };
-        nlattr::attrs(attributes).for_each(|a| it.take(a));
+        message.rtattrs().iter().for_each(|a| it.take(a));
         Some(it)
     }
 
     /// Parses a route, and returns one copy for each next hop of a multipath route (RTA_MULTIPATH).
     pub(super) fn decode_each(body: &[u8]) -> Vec<Self> {
-        let Some(route) = Self::decode(body) else { return Vec::new() };
-        let mut attrs = nlattr::attrs(&body[Rtmsg::header_size()..]);
-        match attrs.find(|a| a.kind == u16::from(Rta::Multipath)) {
+        let Some(message) = parse::<Rtmsg>(body) else { return Vec::new() };
+        let Some(route) = Self::from_message(&message) else { return Vec::new() };
+        match message.rtattrs().get_attr_handle().get_attribute(Rta::Multipath) {
             Some(hops) => {
-                Hops(hops.payload).map(|(link, gateway)| Self { link, gateway, ..route.clone() }).collect()
+                Hops(payload(hops)).map(|(link, gateway)| Self { link, gateway, ..route.clone() }).collect()
             }
             None => vec![route],
         }
     }
 
-    fn take(&mut self, a: Attr<'_>) {
-        match Rta::from(a.kind) {
-            Rta::Dst => self.to.addr = ip(a.payload).unwrap_or(self.to.addr),
-            Rta::Table => self.table = a.u32().unwrap_or(self.table),
-            Rta::Oif => self.link = a.u32(),
-            Rta::Gateway => self.gateway = ip(a.payload),
-            Rta::Prefsrc => self.source = ip(a.payload),
-            Rta::Priority => self.metric = a.u32(),
+    fn take(&mut self, a: &Rtattr<Rta, Buffer>) {
+        match a.rta_type() {
+            Rta::Dst => self.to.addr = ip(payload(a)).unwrap_or(self.to.addr),
+            Rta::Table => self.table = a.get_payload_as().unwrap_or(self.table),
+            Rta::Oif => self.link = a.get_payload_as().ok(),
+            Rta::Gateway => self.gateway = ip(payload(a)),
+            Rta::Prefsrc => self.source = ip(payload(a)),
+            Rta::Priority => self.metric = a.get_payload_as().ok(),
             _ => {}
         }
     }
@@ -222,9 +225,9 @@ impl Iterator for Hops<'_> {
         const HEADER: usize = 8;
         let [l0, l1, _, _, i0, i1, i2, i3] = *self.0.first_chunk()?;
         let len = usize::from(u16::from_ne_bytes([l0, l1]));
-        let attrs = self.0.get(HEADER..len)?;
+        let attrs: RtBuffer<Rta, Buffer> = parse(self.0.get(HEADER..len)?)?;
         self.0 = self.0.get(len.next_multiple_of(4)..).unwrap_or(&[]);
-        let gateway = nlattr::attrs(attrs).find(|a| a.kind == u16::from(Rta::Gateway));
-        Some((Some(u32::from_ne_bytes([i0, i1, i2, i3])), gateway.and_then(|a| ip(a.payload))))
+        let gateway = attrs.get_attr_handle().get_attribute(Rta::Gateway).map(payload).and_then(ip);
+        Some((Some(u32::from_ne_bytes([i0, i1, i2, i3])), gateway))
     }
 }

@@ -1,18 +1,18 @@
 //! Adds, lists and removes the routes and rules of [`crate::routing`].
 
+use neli::consts::nl::NlmF;
 use neli::consts::rtnl::{RtAddrFamily, RtScope, RtTable, Rtm, RtmF, Rtn, Rtprot};
+use neli::genl::AttrType;
 use neli::rtnl::{Rtmsg, RtmsgBuilder};
 use nix::errno::Errno;
 
 use super::{Rtnl, header};
 use crate::addr::Family;
-use crate::nlattr;
+use crate::nlattr::{parse, payload};
 use crate::routing::uapi::{FIB_RULE_INVERT, RTNH_F_ONLINK, fra, rta};
 use crate::routing::{Object, Placement, Resolved};
-use crate::sys::netlink::{CREATE, EXCL, NetlinkError};
+use crate::sys::netlink::NetlinkError;
 
-const NLM_F_ECHO: u16 = 0x08;
-const NLM_F_APPEND: u16 = 0x800;
 /// In a request to delete a route, this scope matches all.
 const RT_SCOPE_NOWHERE: u8 = 255;
 
@@ -24,11 +24,11 @@ impl Rtnl {
     pub fn add_entry(&mut self, entry: &Resolved, exclusive: bool) -> Result<bool, NetlinkError> {
         let kind = if entry.object == Object::Route { Rtm::Newroute } else { Rtm::Newrule };
         let placement = match if exclusive { Placement::Exclusive } else { entry.placement } {
-            Placement::Exclusive => EXCL,
-            Placement::Append => NLM_F_APPEND,
-            Placement::Prepend => 0,
+            Placement::Exclusive => NlmF::EXCL,
+            Placement::Append => NlmF::APPEND,
+            Placement::Prepend => NlmF::empty(),
         };
-        match self.netlink.request(kind.into(), CREATE | placement, &encode(entry)) {
+        match self.netlink.request(kind.into(), NlmF::CREATE | placement, &encode(entry)) {
             Err(e) if e.errno == Errno::EEXIST => Ok(false),
             Ok(_) if entry.object == Object::Rule && entry.attributes.contains_key(&fra::DSCP) => {
                 // Before Linux 6.12 the kernel ignores this selector, and the rule would match all packets.
@@ -56,7 +56,7 @@ impl Rtnl {
         let kind = if entry.object == Object::Route { Rtm::Delroute } else { Rtm::Delrule };
         let mut others = Vec::new();
         let result = loop {
-            match self.netlink.request(kind.into(), NLM_F_ECHO, &encode(&request)) {
+            match self.netlink.request(kind.into(), NlmF::ECHO, &encode(&request)) {
                 Ok(echo) => match echo.and_then(|body| decode(entry.object, &body)) {
                     Some(deleted) if entry.is_less_specific_than(&deleted) => others.push(deleted),
                     _ => break Ok(true),
@@ -95,12 +95,14 @@ fn encode(entry: &Resolved) -> Vec<u8> {
         .rtm_protocol(Rtprot::from(entry.protocol))
         .rtm_scope(RtScope::from(entry.scope))
         .rtm_type(Rtn::from(entry.kind))
-        .rtm_flags(RtmF::from_bits_retain(entry.flags.into()));
-    [header::encode(message.build()), entry.encode_attributes()].concat()
+        .rtm_flags(RtmF::from_bits_retain(entry.flags.into()))
+        .rtattrs(entry.rtattrs());
+    header::encode(message.build())
 }
 
 fn decode(object: Object, body: &[u8]) -> Option<Resolved> {
-    let (message, attributes) = header::decode::<Rtmsg>(body)?;
+    let message: Rtmsg = parse(body)?;
+    let without_flags = |kind| *AttrType::<u16>::from(u16::from(kind)).nla_type();
     // The other flags report a state, and the kernel rejects them in a request.
     let configurable = if object == Object::Route { RTNH_F_ONLINK } else { FIB_RULE_INVERT };
     Some(Resolved {
@@ -114,6 +116,10 @@ fn decode(object: Object, body: &[u8]) -> Option<Resolved> {
         protocol: (*message.rtm_protocol()).into(),
         flags: message.rtm_flags().bits() as u8 & configurable,
         placement: Placement::Prepend,
-        attributes: nlattr::attrs(attributes).map(|a| (a.kind, a.payload.to_vec())).collect(),
+        attributes: message
+            .rtattrs()
+            .iter()
+            .map(|a| (without_flags(*a.rta_type()), payload(a).to_vec()))
+            .collect(),
     })
 }

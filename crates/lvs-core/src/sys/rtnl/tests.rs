@@ -6,6 +6,7 @@ use nix::errno::Errno;
 
 use super::*;
 use crate::addr::{Family, Mac, Prefix};
+use crate::nlattr::{rtattr, serialize};
 
 #[test]
 fn the_loopback_is_described() {
@@ -36,12 +37,12 @@ fn addresses_and_routes_round_trip() {
 fn multipath_route_is_listed_once_per_next_hop() {
     let gateway = IpAddr::from([10, 0, 0, 1]);
     // Two struct rtnexthop: interface 2 without a gateway, interface 3 with one.
-    let mut hops = vec![8, 0, 0, 0, 2, 0, 0, 0];
+    let mut hops: Vec<u8> = vec![8, 0, 0, 0, 2, 0, 0, 0];
     hops.extend([16, 0, 0, 0, 3, 0, 0, 0, 8, 0, 5, 0, 10, 0, 0, 1]);
     let mut route = Route::on_link("0.0.0.0/0".parse().unwrap(), 1);
     route.link = None;
     let mut body = route.encode();
-    crate::nlattr::put(&mut body, 9, &hops);
+    body.extend(serialize(&rtattr(9u16, hops)));
     let by = |link, gateway| Route { link: Some(link), gateway, ..route.clone() };
     assert_eq!(Route::decode_each(&body), [by(2, None), by(3, Some(gateway))]);
 }
@@ -94,7 +95,7 @@ fn header_values_unknown_to_neli_are_parsed() {
     assert_eq!((link.index, link.up, link.running), (7, true, true));
 
     let mut body = raw_header(&[2, 32, 0xff, 77], &[7]);
-    crate::nlattr::put(&mut body, 2, &[10, 0, 0, 1]);
+    body.extend(serialize(&rtattr(2u16, [10, 0, 0, 1])));
     let address = Address::decode(&body).unwrap();
     assert_eq!((address.scope, address.flags), (77, 0xff));
 
@@ -104,8 +105,8 @@ fn header_values_unknown_to_neli_are_parsed() {
     assert_eq!(route.encode()[..8], header[..8]);
 
     let mut body = raw_header(&[2, 0, 0, 0], &[7, u32::MAX]);
-    crate::nlattr::put(&mut body, 1, &[10, 0, 0, 1]);
-    crate::nlattr::put(&mut body, 2, &[2; 6]);
+    body.extend(serialize(&rtattr(1u16, [10, 0, 0, 1])));
+    body.extend(serialize(&rtattr(2u16, [2; 6])));
     assert_eq!(Neighbour::decode(&body).unwrap().mac, Mac([2; 6]));
 }
 
