@@ -4,6 +4,7 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::str::FromStr;
 
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 /// An address family that IPVS and VRRP support.
@@ -180,14 +181,22 @@ impl Prefix {
 
     /// Whether `addr` lies in this network.
     pub fn contains(&self, addr: IpAddr) -> bool {
-        let (a, b, width) = match (self.addr, addr) {
-            (IpAddr::V4(a), IpAddr::V4(b)) => (u128::from(u32::from(a)), u128::from(u32::from(b)), 32),
-            (IpAddr::V6(a), IpAddr::V6(b)) => (u128::from(a), u128::from(b), 128),
-            _ => return false,
-        };
-        let host_bits = width - u32::from(self.len);
-        // A shift by the whole width overflows; /0 contains everything of its family.
-        a.checked_shr(host_bits).unwrap_or(0) == b.checked_shr(host_bits).unwrap_or(0)
+        self.to_ipnet().contains(&addr)
+    }
+
+    /// Returns the address with all host bits cleared.
+    pub fn network(&self) -> IpAddr {
+        self.to_ipnet().network()
+    }
+
+    /// Returns the address with all host bits set.
+    pub fn broadcast(&self) -> IpAddr {
+        self.to_ipnet().broadcast()
+    }
+
+    /// A length beyond that of the address counts as a single host.
+    fn to_ipnet(self) -> IpNet {
+        IpNet::new(self.addr, self.len).unwrap_or(self.addr.into())
     }
 }
 
@@ -301,6 +310,19 @@ mod tests {
         assert!(vip.is_host());
         assert_eq!(vip.to_string(), "192.168.15.111/32");
         assert!("1.2.3.4/33".parse::<Prefix>().is_err());
+    }
+
+    #[test]
+    fn network_and_broadcast_are_the_ends_of_a_prefix() {
+        for (prefix, ends) in [
+            ("192.168.8.50/21", ["192.168.8.0", "192.168.15.255"]),
+            ("10.0.0.1/0", ["0.0.0.0", "255.255.255.255"]),
+            ("10.0.0.1/32", ["10.0.0.1", "10.0.0.1"]),
+            ("fd00::1234/120", ["fd00::1200", "fd00::12ff"]),
+        ] {
+            let prefix: Prefix = prefix.parse().unwrap();
+            assert_eq!([prefix.network(), prefix.broadcast()].map(|addr| addr.to_string()), ends);
+        }
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Reads the values of route and rule options.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv6Addr};
 
 use super::entry::{Id, Namespace, Value};
 use crate::addr::{Family, Prefix};
@@ -165,13 +165,9 @@ pub(super) fn prefix(word: &str) -> Option<Option<Prefix>> {
     }
 }
 
-/// Clears the host bits of a prefix that is not empty.
-pub(super) fn network(Prefix { addr, len }: Prefix) -> Prefix {
-    let addr = match addr {
-        IpAddr::V4(addr) => Ipv4Addr::from(u32::from(addr) & (u32::MAX << (32 - len))).into(),
-        IpAddr::V6(addr) => Ipv6Addr::from(u128::from(addr) & (u128::MAX << (128 - len))).into(),
-    };
-    Prefix { addr, len }
+/// Clears the host bits of a prefix.
+pub(super) fn network(prefix: Prefix) -> Prefix {
+    Prefix { addr: prefix.network(), ..prefix }
 }
 
 pub(super) fn octets(addr: IpAddr) -> Vec<u8> {

@@ -1,7 +1,7 @@
 //! The options of `up`, and the validation that runs before anything is changed.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
 use lvs_core::addr::{Family, Prefix};
 use lvs_core::shell::word;
@@ -124,12 +124,7 @@ fn conflict(host: &HostState, vip: Vip, held: &Address, options: &UpOptions) -> 
 
 /// Returns the broadcast address of an IPv4 subnet. /31 (RFC 3021) and /32 have none.
 fn broadcast(prefix: Prefix) -> Option<IpAddr> {
-    match prefix.addr {
-        IpAddr::V4(addr) if prefix.len < 31 => {
-            Some(Ipv4Addr::from(u32::from(addr) | (u32::MAX >> prefix.len)).into())
-        }
-        _ => None,
-    }
+    (prefix.addr.is_ipv4() && prefix.len < 31).then(|| prefix.broadcast())
 }
 
 /// Describes the label or scope of `held` if it differs from the requested one, and names its option.

@@ -351,11 +351,10 @@ fn vip_on(address: &model::Address, dev: &str) -> Vip {
 }
 
 fn broadcast(broadcast: Broadcast, prefix: lvs_core::addr::Prefix) -> Option<Ipv4Addr> {
-    let IpAddr::V4(addr) = prefix.addr else { return None };
-    let host_bits = u32::MAX.checked_shr(prefix.len.into()).unwrap_or(0);
+    let (IpAddr::V4(zeros), IpAddr::V4(ones)) = (prefix.network(), prefix.broadcast()) else { return None };
     Some(match broadcast {
         Broadcast::Address(a) => a,
-        Broadcast::Ones => Ipv4Addr::from(u32::from(addr) | host_bits),
-        Broadcast::Zeros => Ipv4Addr::from(u32::from(addr) & !host_bits),
+        Broadcast::Ones => ones,
+        Broadcast::Zeros => zeros,
     })
 }

@@ -87,9 +87,10 @@ impl HostSnapshot {
     /// Returns true if this is the primary IPv4 address of a subnet in which its link has further addresses.
     pub fn has_secondaries(&self, address: &Address) -> bool {
         let Address { link, prefix, peer, .. } = *address;
-        let IpAddr::V4(addr) = prefix.addr else { return false };
-        let host_bits = u32::MAX.checked_shr(prefix.len.into()).unwrap_or(0);
-        let first = Prefix { addr: Ipv4Addr::from(u32::from(addr) & !host_bits).into(), len: 0 };
+        if prefix.addr.is_ipv6() {
+            return false;
+        }
+        let first = Prefix { addr: prefix.network(), len: 0 };
         let from_first = self.sequence_by_key.range((link, first, None)..).map(|(key, _)| key);
         let mut subnet = from_first.take_while(|(at, other, _)| *at == link && prefix.contains(other.addr));
         self.address(link, prefix, peer).is_some_and(|a| a.flags & Address::SECONDARY == 0)

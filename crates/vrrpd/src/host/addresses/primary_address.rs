@@ -5,7 +5,7 @@
 //! VIP, which a real server with direct routing cannot answer.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
 use lvs_core::addr::Prefix;
 use lvs_core::sys::rtnl::Address;
@@ -54,9 +54,8 @@ impl HostSubnets {
 
 /// Returns the subnet of an address that can have secondary addresses.
 fn subnet_of(address: &Address) -> Option<Subnet> {
-    let Prefix { addr: IpAddr::V4(addr), len: len @ 1..32 } = address.prefix else { return None };
-    let network = Ipv4Addr::from(u32::from(addr) & u32::MAX << (32 - len));
-    address.peer.is_none().then_some((address.link, Prefix { addr: network.into(), len }))
+    let Prefix { addr: IpAddr::V4(_), len: len @ 1..32 } = address.prefix else { return None };
+    address.peer.is_none().then_some((address.link, Prefix { addr: address.prefix.network(), len }))
 }
 
 #[cfg(test)]

@@ -78,7 +78,7 @@ impl Context<'_> {
 /// Returns the first and last address of `A`, `A-N` (N replaces the last part), `A-B` or `A/LEN`.
 fn range(text: &str) -> Option<(IpAddr, IpAddr)> {
     if let Ok(prefix) = text.parse::<Prefix>() {
-        return Some(bounds(prefix));
+        return Some((prefix.network(), prefix.broadcast()));
     }
     let (first, end) = text.split_once('-')?;
     let first: IpAddr = first.parse().ok()?;
@@ -95,18 +95,4 @@ fn range(text: &str) -> Option<(IpAddr, IpAddr)> {
         }
     };
     (Family::of(first) == Family::of(last) && first <= last).then_some((first, last))
-}
-
-/// Returns the first and last address of a network.
-fn bounds(p: Prefix) -> (IpAddr, IpAddr) {
-    match p.addr {
-        IpAddr::V4(a) => {
-            let host = u32::MAX.checked_shr(u32::from(p.len)).unwrap_or(0);
-            (IpAddr::V4((u32::from(a) & !host).into()), IpAddr::V4((u32::from(a) | host).into()))
-        }
-        IpAddr::V6(a) => {
-            let host = u128::MAX.checked_shr(u32::from(p.len)).unwrap_or(0);
-            (IpAddr::V6((u128::from(a) & !host).into()), IpAddr::V6((u128::from(a) | host).into()))
-        }
-    }
 }
