@@ -16,6 +16,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
 use lvs_core::addr::Family;
+use pnet::packet::ip::IpNextHeaderProtocol;
+use pnet::packet::util;
 use serde::{Deserialize, Serialize};
 
 /// VRRP's IP protocol number.
@@ -301,42 +303,17 @@ fn whole_seconds(interval: Duration) -> u8 {
 
 /// Computes the Internet checksum. The result is 0 for a packet with a correct checksum field.
 pub(crate) fn checksum(pseudo_header: bool, bytes: &[u8], src: IpAddr, dst: IpAddr) -> u16 {
-    let mut sum = Sum(0);
-    if pseudo_header {
-        sum.address(src);
-        sum.address(dst);
-        sum.word(u16::from(PROTOCOL));
-        sum.word(u16::try_from(bytes.len()).unwrap_or(u16::MAX));
-    }
-    sum.bytes(bytes);
-    sum.finish()
-}
-
-/// A one's complement sum (RFC 1071). 32 bits are enough for 65,535 words.
-struct Sum(u32);
-
-impl Sum {
-    fn word(&mut self, word: u16) {
-        self.0 += u32::from(word);
-    }
-
-    fn bytes(&mut self, bytes: &[u8]) {
-        for pair in bytes.chunks(2) {
-            self.word(u16::from_be_bytes([pair[0], pair.get(1).copied().unwrap_or(0)]));
+    // pnet can leave one word out of the sum. This index is beyond every packet.
+    const SKIP_NONE: usize = usize::MAX;
+    let protocol = IpNextHeaderProtocol(PROTOCOL);
+    match (src, dst) {
+        (IpAddr::V4(src), IpAddr::V4(dst)) if pseudo_header => {
+            util::ipv4_checksum(bytes, SKIP_NONE, &[], &src, &dst, protocol)
         }
-    }
-
-    fn address(&mut self, addr: IpAddr) {
-        match addr {
-            IpAddr::V4(a) => self.bytes(&a.octets()),
-            IpAddr::V6(a) => self.bytes(&a.octets()),
+        (IpAddr::V6(src), IpAddr::V6(dst)) if pseudo_header => {
+            util::ipv6_checksum(bytes, SKIP_NONE, &[], &src, &dst, protocol)
         }
-    }
-
-    fn finish(self) -> u16 {
-        let once = (self.0 >> 16) + (self.0 & 0xffff);
-        let twice = (once >> 16) + (once & 0xffff);
-        !(twice as u16)
+        _ => util::checksum(bytes, SKIP_NONE),
     }
 }
 
