@@ -1,5 +1,8 @@
 //! `ipvsctl hash-check`: a checksum of the inputs of the `mh` and `sh` schedulers, for comparing directors.
 
+use std::hash::Hasher;
+
+use fnv::FnvHasher;
 use lvs_core::ipvs::{ServerState, ServiceState};
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::text::pluralize;
@@ -71,8 +74,9 @@ fn hash_inputs(service: &ServiceState, servers: &[ServerState]) -> String {
 
 /// Computes FNV-1a, which is stable across releases. It need not resist deliberate collisions.
 fn sum(text: &str) -> u64 {
-    text.bytes()
-        .fold(0xcbf2_9ce4_8422_2325, |sum, byte| (sum ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
+    let mut hasher = FnvHasher::default();
+    hasher.write(text.as_bytes());
+    hasher.finish()
 }
 
 #[cfg(test)]

@@ -4,8 +4,10 @@
 //! password could be recovered from the fingerprint, so the daemon sends it only to privileged clients, which never print it.
 
 use std::fs;
+use std::hash::Hasher;
 use std::path::{self, Path};
 
+use fnv::FnvHasher;
 use serde::{Deserialize, Serialize};
 
 use crate::conf::schema::{TOP, Tool};
@@ -54,21 +56,21 @@ impl LoadedConfig {
 fn fingerprint(file: &str, tool: Tool) -> Option<u64> {
     let mut state = Fingerprint {
         tool,
-        hash: 0xcbf2_9ce4_8422_2325,
+        hash: FnvHasher::default(),
         block_depth: 0,
         is_relevant: true,
         files: 0,
         bytes: 0,
     };
     state.add_file(file, 0)?;
-    Some(state.hash)
+    Some(state.hash.finish())
 }
 
 /// FNV-1a over the words of a configuration, without comments, indentation and the blocks of other tools. Unlike std's hasher
 /// it is the same in every release, so an upgraded client can compare it with that of a running daemon.
 struct Fingerprint {
     tool: Tool,
-    hash: u64,
+    hash: FnvHasher,
     block_depth: usize,
     /// Whether `tool` uses the current top-level block.
     is_relevant: bool,
@@ -131,9 +133,8 @@ impl Fingerprint {
     }
 
     fn add_bytes(&mut self, word: &[u8]) {
-        for byte in word.iter().chain(b" ") {
-            self.hash = (self.hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
-        }
+        self.hash.write(word);
+        self.hash.write(b" ");
     }
 }
 
