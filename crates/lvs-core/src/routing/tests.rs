@@ -78,9 +78,7 @@ fn encapsulations_are_encoded_as_by_ip() {
         ),
     ] {
         let route = resolve(&format!("route fd09::/64 encap {encap} dev a"));
-        let hex: Vec<String> =
-            route.attributes[&rta::ENCAP].iter().map(|byte| format!("{byte:02x}")).collect();
-        assert_eq!(hex.concat(), expected, "{encap}");
+        assert_eq!(hex::encode(&route.attributes[&rta::ENCAP]), expected, "{encap}");
     }
 }
 

@@ -81,7 +81,7 @@ fn output(args: &Args) -> anyhow::Result<String> {
     let response = fetch(&check, args.timeout).map_err(|e| anyhow!("{}: {e}", check.dial.to))?;
     // keepalived includes the chunk size lines, and tcpcheck accepts that too.
     let [as_received, _] = response.digests().unwrap_or_default();
-    let digest: String = as_received.iter().map(|b| format!("{b:02x}")).collect();
+    let digest = hex::encode(as_received);
     let body = if response.offset == 0 { &response.body[..] } else { b"(the body is too large to print)" };
     let bytes = [&response.head, body].concat();
     let shown =

@@ -91,9 +91,8 @@ impl Target {
         match &self.kind {
             CheckKind::Ping => format!("ping://{host}"),
             CheckKind::Udp(udp) => {
-                let payload = udp.payload.iter().flat_map(|payload| payload.iter());
-                let digits: Vec<_> = payload.map(|byte| format!("{byte:02x}")).collect();
-                format!("udp://{authority}/{}", digits.concat())
+                let digits = udp.payload.as_deref().map(hex::encode).unwrap_or_default();
+                format!("udp://{authority}/{digits}")
             }
             CheckKind::Dns(dns) => {
                 let name = dns.name.trim_end_matches('.').to_ascii_lowercase();
@@ -183,13 +182,9 @@ fn page(authority: Option<&str>, path: String) -> Http {
 }
 
 /// Decodes a hexadecimal string.
-fn bytes(hex: &str) -> anyhow::Result<Vec<u8>> {
-    let pair = |pair: &[u8]| {
-        let digit = |n: usize| char::from(*pair.get(n)?).to_digit(16);
-        Some((digit(0)? << 4 | digit(1)?) as u8)
-    };
-    let all: Option<Vec<u8>> = hex.as_bytes().chunks(2).map(pair).collect();
-    all.ok_or_else(|| anyhow!("'{hex}' is not hexadecimal; write two digits (0-9, a-f) per byte"))
+fn bytes(digits: &str) -> anyhow::Result<Vec<u8>> {
+    hex::decode(digits)
+        .map_err(|_| anyhow!("'{digits}' is not hexadecimal; write two digits (0-9, a-f) per byte"))
 }
 
 #[cfg(test)]

@@ -74,10 +74,8 @@ impl HmacKey {
     /// # Errors
     /// Fails if the digits are invalid or the key does not have 32 to 64 bytes.
     pub fn parse(text: &[u8]) -> Result<Self, HmacKeyError> {
-        let digit = |c: u8| char::from(c).to_digit(16);
-        let byte = |pair: &[u8]| u8::try_from(digit(pair[0])? << 4 | digit(*pair.get(1)?)?).ok();
         let bytes = match text.strip_prefix(b"hex:") {
-            Some(digits) => digits.chunks(2).map(byte).collect::<Option<_>>().ok_or(HmacKeyError::Hex)?,
+            Some(digits) => hex::decode(digits).map_err(|_| HmacKeyError::Hex)?,
             None => text.to_vec(),
         };
         if Self::LENGTHS.contains(&bytes.len()) {

@@ -60,7 +60,7 @@ fn misc(out: &mut Writer, m: &Misc, timeout: At<Duration>) {
 
 fn udp(out: &mut Writer, u: &Udp) {
     out.rows(UDP_ROWS, u, &Udp::default(), |out, key| match (key, &u.payload, &u.reply) {
-        ("payload", Some(payload), _) => out.line(format_args!("{key} {}", hex(payload))),
+        ("payload", Some(payload), _) => out.line(format_args!("{key} {}", hex::encode(payload.as_slice()))),
         ("require_reply", _, Some(reply)) => {
             let hex: String = reply.iter().map(reply_byte).collect();
             out.line(format_args!("{key} {hex}").to_string().trim_end());
@@ -80,10 +80,6 @@ fn dns(out: &mut Writer, d: &Dns) {
     if d.name != defaults.name {
         out.word("name", &d.name);
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|b| format!("{b:02x}")).collect()
 }
 
 /// Formats a byte as two hexadecimal digits, with `x` for a wildcard digit.
@@ -113,7 +109,7 @@ fn url(out: &mut Writer, u: &Url) {
         out.rows(URL_ROWS, u, &Url::default(), |out, key| {
             let line = match key {
                 "path" => format!("{key} {}", quote(&u.path)),
-                "digest" => words(key, u.digest.iter().map(|d| hex(&**d)).collect()),
+                "digest" => words(key, u.digest.iter().map(|d| hex::encode(**d)).collect()),
                 "status_code" => {
                     words(key, u.status.iter().map(|s| format!("{}-{}", s.from, s.to)).collect())
                 }

@@ -15,16 +15,12 @@ use crate::sys::socket::raw::Route;
 
 const OWN: Mac = Mac([2, 0, 0xc0, 0xa8, 0x0f, 0x64]);
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|b| format!("{b:02x}")).collect()
-}
-
 #[test]
 fn an_arp_probe_has_no_sender_address() {
     let frame = address_probe(OWN, "192.168.15.111".parse().unwrap());
     let want = "ffffffffffff0200c0a80f6408060001080006040001\
                 0200c0a80f640000000000000000 0000c0a80f6f";
-    assert_eq!(hex(&frame), want.replace(' ', ""));
+    assert_eq!(hex::encode(&frame), want.replace(' ', ""));
     assert_eq!(parse(&frame), None, "a probe claims nothing");
 }
 
@@ -33,7 +29,7 @@ fn arp_request_carries_sender_address() {
     let frame = request(OWN, "192.168.15.100".parse().unwrap(), "192.168.15.102".parse().unwrap());
     let want = "ffffffffffff0200c0a80f6408060001080006040001\
                 0200c0a80f64c0a80f64000000000000c0a80f66";
-    assert_eq!(hex(&frame), want);
+    assert_eq!(hex::encode(&frame), want);
 }
 
 #[test]
@@ -47,16 +43,16 @@ fn announcements_claim_the_address() {
     let addr: IpAddr = "2001:db8::111".parse().unwrap();
     let [frame] = announcements(OWN, addr).try_into().unwrap();
     assert_eq!(parse(&frame), Some(ParsedFrame::Claim { addr, mac: OWN, answer: true }));
-    assert_eq!(hex(&frame[..6]), "333300000001");
+    assert_eq!(hex::encode(&frame[..6]), "333300000001");
 }
 
 #[test]
 fn solicitation_goes_to_solicited_node_group() {
     let frame = address_probe(OWN, "2001:db8::1:2345".parse().unwrap());
-    assert_eq!(hex(&frame[..14]), "3333ff0123450200c0a80f6486dd");
+    assert_eq!(hex::encode(&frame[..14]), "3333ff0123450200c0a80f6486dd");
     // Next header, hop limit, unspecified source, solicited-node group.
-    assert_eq!(hex(&frame[20..22]), "3aff");
-    assert_eq!(hex(&frame[22..54]), format!("{}ff0200000000000000000001ff012345", "00".repeat(16)));
+    assert_eq!(hex::encode(&frame[20..22]), "3aff");
+    assert_eq!(hex::encode(&frame[22..54]), format!("{}ff0200000000000000000001ff012345", "00".repeat(16)));
     let packet = Icmpv6Packet::new(&frame[54..]).unwrap();
     let group = Ipv6Addr::from(<[u8; 16]>::try_from(&frame[38..54]).unwrap());
     assert_eq!(packet.get_checksum(), icmpv6::checksum(&packet, &Ipv6Addr::UNSPECIFIED, &group));
@@ -78,7 +74,7 @@ fn path(from: &str, to: &str) -> Path {
 fn syn_goes_to_real_server_mac_and_vip() {
     let path = path("192.168.15.100:40000", "192.168.15.111:7885");
     let frame = syn(&path, 0x0102_0304);
-    assert_eq!(hex(&frame[..12]), "0200000000090200c0a80f64");
+    assert_eq!(hex::encode(&frame[..12]), "0200000000090200c0a80f64");
     let packet = Ipv4Packet::new(&frame[14..]).unwrap();
     assert_eq!(packet.get_destination().to_string(), "192.168.15.111");
     assert_eq!(packet.get_checksum(), ipv4::checksum(&packet));
@@ -97,7 +93,8 @@ fn only_a_syn_has_the_mss_option() {
     for (path, start) in [(path("10.0.0.1:1", "10.0.0.2:80"), 34), (path("[fd00::1]:1", "[fd00::2]:80"), 54)]
     {
         let frames = [syn(&path, 1), single_hop_syn(&path, 1), rst(&path, 1)];
-        let options = frames.map(|frame| hex(TcpPacket::new(&frame[start..]).unwrap().get_options_raw()));
+        let options =
+            frames.map(|frame| hex::encode(TcpPacket::new(&frame[start..]).unwrap().get_options_raw()));
         assert_eq!(options, ["020405a0", "020405a0", ""]);
     }
 }
@@ -145,7 +142,10 @@ const KEEPALIVED_MAC: Mac = Mac([0x62, 0xd1, 0x68, 0x5c, 0x2e, 0x2f]);
 fn gratuitous_arp_matches_keepalived() {
     let want = "ff ff ff ff ff ff 62 d1 68 5c 2e 2f 08 06 00 01 08 00 06 04 00 01 62 d1 68 5c 2e 2f c0 a8 0f 71 \
                     ff ff ff ff ff ff c0 a8 0f 71";
-    assert_eq!(hex(&announcement(KEEPALIVED_MAC, "192.168.15.113".parse().unwrap())), want.replace(' ', ""));
+    assert_eq!(
+        hex::encode(announcement(KEEPALIVED_MAC, "192.168.15.113".parse().unwrap())),
+        want.replace(' ', "")
+    );
 }
 
 /// As keepalived 2.2.7 sends it, byte for byte.
@@ -155,9 +155,9 @@ fn neighbour_advertisement_matches_keepalived() {
                     00 00 00 01 00 01 ff 02 00 00 00 00 00 00 00 00 00 00 00 00 00 01 88 00 60 3d 20 00 00 00 fe 80 \
                     00 00 00 00 00 00 00 00 00 00 00 01 00 01 02 01 62 d1 68 5c 2e 2f";
     let addr = "fe80::1:1".parse().unwrap();
-    assert_eq!(hex(&announcement(KEEPALIVED_MAC, IpAddr::V6(addr))), want.replace(' ', ""));
+    assert_eq!(hex::encode(announcement(KEEPALIVED_MAC, IpAddr::V6(addr))), want.replace(' ', ""));
     let want = want.replace("60 3d 20", "e0 3c a0");
-    assert_eq!(hex(&router_announcement(KEEPALIVED_MAC, addr)), want.replace(' ', ""));
+    assert_eq!(hex::encode(router_announcement(KEEPALIVED_MAC, addr)), want.replace(' ', ""));
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn multicast_packet_is_framed_for_one_host() {
     for [src, dst] in [["10.0.0.1", "224.0.0.18"], ["fe80::1", "ff02::12"]] {
         let route = Route { src: src.parse().unwrap(), dst: dst.parse().unwrap(), ttl: 255, id: 7 };
         let frame = direct(OWN, Mac([2, 0, 0, 0, 0, 9]), 112, route, b"advertisement");
-        assert_eq!(hex(&frame[..6]), "020000000009");
+        assert_eq!(hex::encode(&frame[..6]), "020000000009");
         let packet = listener::packet(&frame).unwrap();
         assert_eq!((packet.src, packet.dst, packet.ttl), (route.src, route.dst, 255));
         assert_eq!(packet.payload, b"advertisement");

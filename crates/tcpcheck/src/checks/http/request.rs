@@ -107,7 +107,7 @@ impl Page {
         if let (Some(wanted), Some([received, decoded])) = (self.digest, response.digests()) {
             // genhash and keepalived include the chunk size lines in the digest.
             if wanted != decoded && wanted != received {
-                return Err(self.body_error(response, &format!("digest {}", hex(&decoded))));
+                return Err(self.body_error(response, &format!("digest {}", hex::encode(decoded))));
             }
         }
         match accepted {
@@ -120,8 +120,4 @@ impl Page {
     fn body_error(&self, response: &Response, why: &str) -> HttpError {
         HttpError::Body(self.masked_path(), response.truncation.as_deref().unwrap_or(why).to_owned())
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|b| format!("{b:02x}")).collect()
 }

@@ -22,19 +22,15 @@ fn messages(id: u8, records: impl IntoIterator<Item = Vec<u8>>) -> Vec<Vec<u8>> 
     all
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|b| format!("{b:02x}")).collect()
-}
-
 #[test]
 fn record_matches_kernel_format() {
     let c = parse("TCP 0A000001 E5F2 0A0000C8 0050 0A00000B 0050 ESTABLISHED     899").unwrap();
     let record = record(&c, &web(Forward::Route)).unwrap();
     let want = "00060024 00000003 0001 e5f2 0050 0050 00000000 00000383 0a000001 0a0000c8 0a00000b";
-    assert_eq!(hex(&record), want.replace(' ', ""));
+    assert_eq!(hex::encode(&record), want.replace(' ', ""));
     let message = messages(51, [record.clone(), record]);
     assert_eq!(message.len(), 1);
-    assert_eq!(hex(&message[0][..8]), "0033005002010000");
+    assert_eq!(hex::encode(&message[0][..8]), "0033005002010000");
 }
 
 #[test]
@@ -44,7 +40,7 @@ fn closing_is_inactive_and_handshake_is_active() {
     {
         let line = format!("TCP 0A000001 E5F2 0A0000C8 0050 0A00000B 0050 {state}  59");
         let record = record(&parse(&line).unwrap(), &web(Forward::Masq)).unwrap();
-        assert_eq!(hex(&record[4..10]), flags_and_number, "{state}");
+        assert_eq!(hex::encode(&record[4..10]), flags_and_number, "{state}");
     }
 }
 
@@ -55,7 +51,7 @@ fn udp_flow_is_sent_as_active_first() {
     let servers = Servers::new(&table(key, "10.0.0.11:53", Forward::Route));
     let flags = |line: &str| {
         let encoded = records(&parse(line).unwrap(), &servers);
-        encoded.map(|record| hex(&record[FLAGS])).collect::<Vec<_>>()
+        encoded.map(|record| hex::encode(&record[FLAGS])).collect::<Vec<_>>()
     };
     assert_eq!(flags("UDP 0A000001 E5F2 0A0000C8 0035 0A00000B 0035 UDP 299"), ["00000003", "00000103"]);
     assert_eq!(flags("UDP 0A000001 0000 0A0000C8 0035 0A00000B 0035 UDP 299"), ["00001003"]);
@@ -99,16 +95,19 @@ fn fwmark_templates_and_connections_are_synchronized() {
     let servers = Servers::new(&table(key, "10.0.0.11:0", Forward::Route));
     let template = parse("IP  0A000001 0000 00000007 0000 0A00000B 0000 NONE        300").unwrap();
     let encoded = record(&template, &servers).unwrap();
-    assert_eq!(hex(&encoded[..24]), "0000002400001003000000000000000000000007".to_owned() + "0000012c");
+    assert_eq!(
+        hex::encode(&encoded[..24]),
+        "0000002400001003000000000000000000000007".to_owned() + "0000012c"
+    );
     let connection = parse("TCP 0A000001 E5F2 0A0000C8 0050 0A00000B 0050 ESTABLISHED 899").unwrap();
-    assert_eq!(hex(&record(&connection, &servers).unwrap()[16..20]), "00000007");
+    assert_eq!(hex::encode(&record(&connection, &servers).unwrap()[16..20]), "00000007");
 }
 
 #[test]
 fn fwmark_template_uses_server_port() {
     let key = ServiceKey::Mark { mark: 7, family: Family::Inet };
     let servers = Servers::new(&table(key, "10.0.0.11:8080", Forward::Masq));
-    let ports = |line: &str| hex(&record(&parse(line).unwrap(), &servers).unwrap()[10..16]);
+    let ports = |line: &str| hex::encode(&record(&parse(line).unwrap(), &servers).unwrap()[10..16]);
     assert_eq!(ports("IP  0A000001 0000 00000007 0000 0A00000B 0000 NONE 300"), "000000001f90");
     // A template that this director itself received by synchronization.
     assert_eq!(ports("IP  0A000001 0000 00000007 0000 0A00000B 1F90 NONE 300"), "000000001f90");
@@ -168,7 +167,7 @@ fn messages_respect_size_limit() {
     let line = "TCP 2001:0db8:0000:0000:0000:0000:0000:0002 8C9E 2001:0db8:0000:0000:0000:0000:0000:0001 0050 \
                 2001:0db8:0000:0000:0000:0000:0000:0003 0050 FIN_WAIT 58";
     let record = record(&parse(line).unwrap(), &servers).unwrap();
-    assert_eq!((record.len(), hex(&record[..4])), (72, "01060048".to_owned()));
+    assert_eq!((record.len(), hex::encode(&record[..4])), (72, "01060048".to_owned()));
     let all = messages(1, std::iter::repeat_n(record.clone(), 1000));
     assert!(all.iter().all(|m| m.len() <= MAX_MESSAGE_BYTES));
     assert_eq!(all.iter().map(|m| usize::from(m[4])).sum::<usize>(), 1000);

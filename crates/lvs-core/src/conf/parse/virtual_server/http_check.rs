@@ -47,14 +47,7 @@ impl Context<'_> {
     fn digest(&mut self, s: Stmt<'_>) -> Option<At<[u8; 16]>> {
         let text = s.get(1)?;
         let mut out = [0u8; 16];
-        let bytes = text.as_bytes();
-        let good = bytes.len() == 32
-            && bytes.chunks(2).zip(&mut out).all(|(pair, byte)| {
-                let digits = std::str::from_utf8(pair).unwrap_or("");
-                let parsed = u8::from_str_radix(digits, 16).ok().filter(|_| !digits.starts_with('+'));
-                parsed.map(|b| *byte = b).is_some()
-            });
-        if !good {
+        if hex::decode_to_slice(text, &mut out).is_err() {
             let message = format!("'{text}' is not a valid MD5 digest; the body is not compared");
             self.findings
                 .warning("bad-digest", s.place(1), message)

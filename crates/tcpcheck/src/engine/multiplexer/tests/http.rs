@@ -124,7 +124,7 @@ fn stale_events_do_not_fail_a_running_search() {
 fn large_page_is_judged_to_its_end() {
     use md5::{Digest, Md5};
     let body = "<p>text</p>\n".repeat(300_000) + "last words";
-    let digest: String = Md5::digest(&body).iter().map(|byte| format!("{byte:02x}")).collect();
+    let digest = hex::encode(Md5::digest(&body));
     for rest in [
         format!("\r\n{body}"),
         format!("Content-Length: {}\r\n\r\n{body}", body.len()),
