@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use fastrand::Rng;
 use lvs_core::time::Time;
 
 use crate::checks::hold_down::HoldDown;
@@ -80,16 +81,16 @@ impl Schedule {
     }
 
     /// Returns a random time within the warmup. A server that is down gets a shorter warmup, so that it returns sooner.
-    pub(super) fn first_attempt(&self, is_up: bool, now: Time, random: &mut SplitMix64) -> Time {
+    pub(super) fn first_attempt(&self, is_up: bool, now: Time, random: &mut Rng) -> Time {
         let warmup = if is_up { self.warmup } else { self.warmup.min(self.short_interval()) };
-        self.on_grid(now, now + random.within(warmup))
+        self.on_grid(now, now + random_below(warmup, random))
     }
 
     /// Returns the next regular due time. It counts from the previous due time, so slow responses do not stretch the
     /// interval. Jitter spreads the checks, and only ever makes an attempt earlier.
-    pub(super) fn next_regular(&self, previous: Time, now: Time, random: &mut SplitMix64) -> Time {
+    pub(super) fn next_regular(&self, previous: Time, now: Time, random: &mut Rng) -> Time {
         let max_jitter = self.interval.mul_f64(f64::from(self.jitter_percent) / 100.0);
-        let gap = (self.interval - random.within(max_jitter)).max(MIN_INTERVAL);
+        let gap = (self.interval - random_below(max_jitter, random)).max(MIN_INTERVAL);
         let next = if previous + gap > now { previous + gap } else { now + gap };
         self.on_grid(now, next)
     }
@@ -117,21 +118,10 @@ impl fmt::Display for Schedule {
     }
 }
 
-/// A small deterministic random number generator for spreading checks over time.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct SplitMix64(pub(super) u64);
-
-impl SplitMix64 {
-    /// Returns a random duration below `limit`.
-    fn within(&mut self, limit: Duration) -> Duration {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^= z >> 31;
-        let nanos = u64::try_from(limit.as_nanos()).unwrap_or(u64::MAX);
-        Duration::from_nanos(((u128::from(z) * u128::from(nanos)) >> 64) as u64)
-    }
+/// Returns a random duration below `limit`, or zero if `limit` is zero.
+fn random_below(limit: Duration, random: &mut Rng) -> Duration {
+    let nanos = u64::try_from(limit.as_nanos()).unwrap_or(u64::MAX);
+    Duration::from_nanos(random.u64(..nanos.max(1)))
 }
 
 #[cfg(test)]

@@ -5,10 +5,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use fastrand::Rng;
 use lvs_core::time::Time;
 
 use crate::checks::outcome::Outcome;
-use crate::checks::schedule::{Schedule, SplitMix64};
+use crate::checks::schedule::Schedule;
 
 /// The state that a check assumes before its first attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,13 +60,13 @@ pub(crate) struct CheckState {
     /// When the latest passed attempt began.
     last_pass_began: Time,
     due: Time,
-    random: SplitMix64,
+    random: Rng,
 }
 
 impl CheckState {
     /// Creates the state of a new check. Its first attempt is due at a random time within the warmup, derived from `seed`.
     pub(crate) fn new(schedule: Arc<Schedule>, initial: InitialState, seed: u64, now: Time) -> Self {
-        let mut random = SplitMix64(seed);
+        let mut random = Rng::with_seed(seed);
 
         let up = matches!(initial, InitialState::Assumed | InitialState::Alive);
         let due = schedule.first_attempt(up, now, &mut random);

@@ -20,8 +20,8 @@ pub(crate) struct Definition {
 #[derive(Debug, Default)]
 pub(crate) struct Definitions {
     named: HashMap<String, Definition>,
-    /// The state of the random number generator for `${_RANDOM}`.
-    random: u64,
+    /// The random number generator for `${_RANDOM}`.
+    random: fastrand::Rng,
     /// The value of `${_INSTANCE}`.
     id: String,
     /// The environment variables for `${_ENV NAME}`.
@@ -87,7 +87,7 @@ impl Use<'_> {
 
 impl Definitions {
     pub(crate) fn new(id: &str, seed: u64, variables: HashMap<String, String>) -> Self {
-        Self { random: seed | 1, id: id.to_owned(), variables, ..Self::default() }
+        Self { random: fastrand::Rng::with_seed(seed), id: id.to_owned(), variables, ..Self::default() }
     }
 
     /// Adds a definition, replacing any with the same name.
@@ -246,7 +246,7 @@ impl Definitions {
             Some("_RANDOM") => {
                 let number = |w: Option<&str>, otherwise| w.and_then(|w| w.parse().ok()).unwrap_or(otherwise);
                 let (low, high) = (number(words.next(), 0u32), number(words.next(), 32767));
-                out.push_str(&self.random_in(low, high).to_string());
+                out.push_str(&self.random.u32(low..=high.max(low)).to_string());
             }
             Some("_ENV") => match words.next().and_then(|name| self.variables.get(name)) {
                 Some(value) => out.push_str(value),
@@ -255,16 +255,6 @@ impl Definitions {
             _ => return false,
         }
         true
-    }
-
-    /// Returns a pseudo-random number in `low..=high` (xorshift64*).
-    fn random_in(&mut self, low: u32, high: u32) -> u32 {
-        self.random ^= self.random >> 12;
-        self.random ^= self.random << 25;
-        self.random ^= self.random >> 27;
-        let bits = self.random.wrapping_mul(0x2545_f491_4f6c_dd1d) >> 32;
-        let span = u64::from(high.saturating_sub(low)) + 1;
-        low + u32::try_from(bits % span).unwrap_or(0)
     }
 }
 
