@@ -1,7 +1,5 @@
 //! The requests and JSON documents that the commands of lvs-tools exchange, and a client for each daemon.
 //!
-//! This crate is internal and has no stable Rust API. The public library is lvs-core.
-//!
 //! The serialized forms are stable. Scripts read the JSON, and after an upgrade a client meets a running daemon of the
 //! previous release. A new field therefore needs `#[serde(default)]`.
 

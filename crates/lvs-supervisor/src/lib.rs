@@ -1,7 +1,6 @@
 //! The `keepalived` command, which supervises `vrrpd` and `tcpcheck` as child processes.
 //!
-//! It is linked into the vrrpd executable, because sites have a link named `keepalived` to that file. This crate is
-//! internal and has no stable Rust API.
+//! It is linked into the vrrpd executable, because sites have a link named `keepalived` to that file.
 
 mod child_arguments;
 mod child_status;
