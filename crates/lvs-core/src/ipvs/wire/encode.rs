@@ -12,6 +12,9 @@ use crate::ipvs::table::{Forward, Server, Service, ServiceKey, Tunnel, TunnelChe
 use crate::ipvs::wire::uapi::{self, Command, CommandAttr, DaemonAttr, DestAttr, ServiceAttr};
 use crate::nlattr::{attr, built, nested, serialize};
 
+/// The size of a request for a real server that uses a tunnel.
+const MAX_SERVER_MESSAGE_BYTES: usize = 148;
+
 /// Encodes the request for an operation.
 pub fn op(op: &Op) -> Vec<u8> {
     match op {
@@ -93,7 +96,9 @@ fn server_message(
     endpoint: &Endpoint,
     server: Option<&Server>,
 ) -> Vec<u8> {
-    let mut buf = message(command, []);
+    let mut buf = Vec::with_capacity(MAX_SERVER_MESSAGE_BYTES);
+    // The generic netlink header.
+    buf.extend_from_slice(&[command.into(), uapi::VERSION, 0, 0]);
     nest(&mut buf, CommandAttr::Service, |buf| key_attrs(key, |kind, payload| put(buf, kind, payload)));
     nest(&mut buf, CommandAttr::Dest, |buf| {
         put(buf, DestAttr::AddrFamily, &Family::of(endpoint.addr).number().to_ne_bytes());

@@ -1,4 +1,4 @@
-//! Writes and reads the attributes of real servers without allocating.
+//! Writes and reads attributes without allocating, for real servers and counters.
 //!
 //! neli allocates a buffer for each attribute. With 10,000 real servers, that would make `ipvsctl -R` and `ipvsctl -Ln` take
 //! at least a quarter longer. All other messages use neli's attributes.
@@ -20,7 +20,9 @@ fn header(kind: u16, len: usize) -> [u8; HEADER_BYTES] {
 pub(super) fn put(buf: &mut Vec<u8>, kind: impl Into<u16>, payload: &[u8]) {
     buf.extend_from_slice(&header(kind.into(), HEADER_BYTES + payload.len()));
     buf.extend_from_slice(payload);
-    buf.resize(buf.len().next_multiple_of(4), 0);
+    if payload.len() % 4 != 0 {
+        buf.resize(buf.len().next_multiple_of(4), 0);
+    }
 }
 
 /// Appends a nested attribute whose contents are written by `fill`.
