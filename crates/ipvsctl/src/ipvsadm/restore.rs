@@ -8,10 +8,9 @@ use std::io::{self, Read};
 use std::os::fd::AsFd;
 
 use encoding_rs::UTF_8;
-use lvs_core::ipvs::load::Ops;
+use lvs_core::ipvs::load::{BATCH, Ops};
 use lvs_core::ipvs::plan::Op;
 use lvs_core::rule::{self, Command};
-use lvs_core::sys::netlink::ipvs::BATCH;
 use lvs_core::sys::poll::{self, Signals};
 use lvs_core::sys::resolver::System;
 use lvs_core::table_file::rule_lines::{

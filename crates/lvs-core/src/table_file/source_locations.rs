@@ -2,12 +2,12 @@
 
 use super::json::{self, Positions};
 use super::{InputFormat, TableFile, detect_format, rule_lines};
-use crate::conf::findings::report::pluralize;
 use crate::conf::{Diag, Place, Severity};
 use crate::ipvs::plan::Op;
 use crate::ipvs::table::Table;
 use crate::rule::{IgnoredOption, Names};
 use crate::table_findings::{Excerpts, Located};
+use crate::text::pluralize;
 
 /// Parses rule lines or JSON like [`TableFile::parse`], and records the location of each service and server.
 pub fn locate(name: &str, text: &str, names: &dyn Names) -> Located {

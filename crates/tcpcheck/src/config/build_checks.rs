@@ -188,9 +188,6 @@ fn task<T: Deref<Target = Tls>>(
             dynamic: *misc.dynamic,
             position: 0,
         }))),
-        CheckKind::Other(other) => {
-            Err(anyhow!("{}_CHECK is not supported", format!("{other:?}").to_uppercase()))
-        }
     }
 }
 

@@ -2,9 +2,9 @@
 
 pub(super) mod patient_checks;
 
-use lvs_core::conf::findings::report::pluralize;
 use lvs_core::rate_limit::RateLimiter;
 use lvs_core::sys::socket::tcp::{self, Source};
+use lvs_core::text::pluralize;
 use lvs_core::time::Time;
 
 use super::Daemon;

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use lvs_core::conf::findings::report::pluralize;
 use lvs_core::conf::model::Global;
 use lvs_core::conf::schema::{TOP, Tool};
 use lvs_core::conf::{Config, Diag, Parsed, Severity};
@@ -25,6 +24,7 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::process::{memory, sched_mlock};
 use lvs_core::sys::{clock, run_dir};
+use lvs_core::text::pluralize;
 use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
 use lvs_protocol::options_file::{DaemonOptions, RunningOptions};
 use lvs_protocol::plan::KnownFindings;

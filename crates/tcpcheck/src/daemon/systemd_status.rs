@@ -1,6 +1,6 @@
 //! The summary line that `systemctl status` shows.
 
-use lvs_core::conf::findings::report::pluralize;
+use lvs_core::text::pluralize;
 
 use super::Daemon;
 use crate::monitor::MonitoredService;

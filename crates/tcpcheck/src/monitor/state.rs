@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lvs_core::conf::Config;
-use lvs_core::conf::findings::report::pluralize;
 use lvs_core::conf::model::{BfdSession, TrackFile};
 use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::text::pluralize;
 use lvs_core::time::Time;
 use smallvec::SmallVec;
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, anyhow};
-use lvs_core::conf::findings::report::pluralize;
 use lvs_core::sys::clock;
 use lvs_core::sys::process::memory;
+use lvs_core::text::pluralize;
 use lvs_core::time::Time;
 use lvs_protocol::options_file::Scope;
 use lvs_protocol::plan::Settings;

@@ -10,9 +10,8 @@ use crate::conf::schema::Tool;
 use crate::conf::{Diag, Excerpt, Severity};
 use crate::ipvs::sysctl_advice::EXPIRE_NODEST_CONN_RULE;
 use crate::shell;
+use crate::text::pluralize;
 use crate::text::sanitize::plain;
-
-pub use crate::text::pluralize;
 
 /// The tool whose `check` explains every finding in full.
 pub const ALL: Tool = Tool::Tcpcheck;

@@ -71,25 +71,6 @@ pub enum CheckKind {
     File(Box<FileCheck>),
     /// `BFD_CHECK`: follows the named session in [`super::Config::bfd_sessions`].
     Bfd(At<String>),
-    /// Never produced by the parser; kept for compatibility. Every check type has its own variant.
-    Other(Other),
-}
-
-/// Check types that used to be recognized but not implemented. Kept for compatibility.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Other {
-    /// `SMTP_CHECK`.
-    Smtp,
-    /// `DNS_CHECK`.
-    Dns,
-    /// `UDP_CHECK`.
-    Udp,
-    /// `PING_CHECK`.
-    Ping,
-    /// `BFD_CHECK`.
-    Bfd,
-    /// `FILE_CHECK`.
-    File,
 }
 
 /// The HTTP version of a check's requests (`http_protocol`).

@@ -25,8 +25,8 @@ pub(crate) use defaults::{
 pub use email::Mail;
 pub use global_defs::{Fifo, FlushOnStop, Garp, GarpGroup, Global, SyncDaemon, VrrpVersion};
 pub use health_check::{
-    Check, CheckKind, Dns, DnsType, FileCheck, Http, HttpVersion, Misc, Other, Probe, ReplyByte, Ssl, Status,
-    Udp, Url,
+    Check, CheckKind, Dns, DnsType, FileCheck, Http, HttpVersion, Misc, Probe, ReplyByte, Ssl, Status, Udp,
+    Url,
 };
 pub use invalid_blocks::{LeftOut, Outline};
 pub use routes_and_rules::{Extra, Route, Rule, StaticAddress, TrackGroup};

@@ -25,7 +25,6 @@ pub(super) fn print_check(out: &mut Writer, c: &Check, defaults: &Check, host: O
         CheckKind::Ping => "PING_CHECK",
         CheckKind::Bfd(_) => "BFD_CHECK",
         CheckKind::File(_) => "FILE_CHECK",
-        CheckKind::Other(_) => return,
     };
     let mut filled = Check { kind: c.kind.clone(), interval: c.interval, ..defaults.clone() };
     filled.apply_defaults();
@@ -39,7 +38,7 @@ pub(super) fn print_check(out: &mut Writer, c: &Check, defaults: &Check, host: O
             CheckKind::File(f) => file(out, f),
             CheckKind::Bfd(session) => out.word("name", session),
             CheckKind::Smtp(helo) => out.optional("helo_name", helo.as_ref()),
-            CheckKind::Tcp | CheckKind::Ping | CheckKind::Other(_) => {}
+            CheckKind::Tcp | CheckKind::Ping => {}
         }
         let (to, from) = (*c.probe.connect_to, *defaults.probe.connect_to);
         out.rows(CHECK_ROWS, c, &defaults, |out, key| match key {

@@ -12,7 +12,7 @@ use nix::errno::Errno;
 
 use super::{Netlink, NetlinkError, Request};
 use crate::addr::Family;
-pub use crate::ipvs::load::BATCH;
+use crate::ipvs::load::BATCH;
 use crate::ipvs::load::{self, Loaded, Ops, Stop};
 use crate::ipvs::plan::{Daemon, Op, Timeouts};
 use crate::ipvs::table::{ServiceEntry, ServiceKey, Table};

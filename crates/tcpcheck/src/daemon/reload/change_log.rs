@@ -5,10 +5,10 @@ use std::hash::{BuildHasher, RandomState};
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
-use lvs_core::conf::findings::report::pluralize;
 use lvs_core::conf::model::{RealServer, ServiceId, VirtualServer};
 use lvs_core::desired;
 use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::text::pluralize;
 
 use crate::config::build_checks::ConfiguredCheck;
 use crate::config::service_names::name;
