@@ -24,7 +24,7 @@ impl Family {
     }
 
     /// Returns the display name of the family: `IPv4` or `IPv6`.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Inet => "IPv4",
             Self::Inet6 => "IPv6",
@@ -132,7 +132,7 @@ pub enum HostPort {
 
 impl HostPort {
     /// Returns true if `endpoint` has this address and, if a port was given, this port.
-    pub fn covers(self, endpoint: Endpoint) -> bool {
+    pub(crate) fn covers(self, endpoint: Endpoint) -> bool {
         match self {
             Self::Host(addr) => addr == endpoint.addr,
             Self::Endpoint(one) => one == endpoint,

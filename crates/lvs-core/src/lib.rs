@@ -9,7 +9,7 @@
 //! | Values | [`addr`], [`routing`], [`time`] | Addresses, routes and monotonic time |
 //! | | [`ipvs`], [`nlattr`] | The IPVS table, the changes between two tables, and their netlink messages |
 //! | | [`rule`] | Rule lines, which are ipvsadm's commands and the table's text format |
-//! | | [`draining`], [`rate_limit`], [`script_queue`] | Decisions that several commands share |
+//! | | [`draining`], [`rate_limit`], `script_queue` | Decisions that several commands share |
 //! | | [`text`], [`shell`], [`prometheus`], [`vip_status_file`] | Output formats |
 //! | | [`compatibility`] | What differs under the `keepalived` command |
 //! | Configuration | [`conf`] | keepalived.conf: its parser, model, findings and printer |
@@ -92,7 +92,7 @@ pub mod rate_limit;
 pub mod routing;
 pub mod rule;
 pub mod runtime;
-pub mod script_queue;
+pub(crate) mod script_queue;
 pub mod shell;
 pub mod sys;
 pub mod table_file;

@@ -12,7 +12,7 @@ use neli::types::{Buffer, GenlBuffer, RtBuffer};
 use neli::{FromBytesWithInput, Size, ToBytes};
 
 /// `NLA_F_NESTED`, which is set in the type of an attribute that contains attributes.
-pub const NESTED: u16 = 0x8000;
+pub(crate) const NESTED: u16 = 0x8000;
 /// Most requests fit, so that their buffer need not grow.
 const INITIAL_CAPACITY: usize = 256;
 
@@ -20,18 +20,18 @@ const INITIAL_CAPACITY: usize = 256;
 ///
 /// # Panics
 /// Panics if the builder lacks a required field, which never depends on input.
-pub fn built<T>(result: Result<T, impl Debug>) -> T {
+pub(crate) fn built<T>(result: Result<T, impl Debug>) -> T {
     result.expect("all required fields are set")
 }
 
 /// Builds an attribute of generic netlink or netfilter. A string gets a terminating NUL.
-pub fn attr<T: NlAttrType>(kind: T, payload: impl Size + ToBytes) -> Nlattr<T, Buffer> {
+pub(crate) fn attr<T: NlAttrType>(kind: T, payload: impl Size + ToBytes) -> Nlattr<T, Buffer> {
     let kind = AttrType::from(kind.into());
     built(NlattrBuilder::default().nla_type(kind).nla_payload(payload).build())
 }
 
 /// Builds an attribute of generic netlink or netfilter that contains other attributes.
-pub fn nested<T: NlAttrType, U: NlAttrType>(
+pub(crate) fn nested<T: NlAttrType, U: NlAttrType>(
     kind: T,
     children: impl IntoIterator<Item = Nlattr<U, Buffer>>,
 ) -> Nlattr<T, Buffer> {
@@ -39,12 +39,12 @@ pub fn nested<T: NlAttrType, U: NlAttrType>(
 }
 
 /// Builds an rtnetlink attribute. A string gets a terminating NUL.
-pub fn rtattr<T: RtaType>(kind: T, payload: impl Size + ToBytes) -> Rtattr<T, Buffer> {
+pub(crate) fn rtattr<T: RtaType>(kind: T, payload: impl Size + ToBytes) -> Rtattr<T, Buffer> {
     built(RtattrBuilder::default().rta_type(kind).rta_payload(payload).build())
 }
 
 /// Builds an rtnetlink attribute that contains other attributes.
-pub fn rtattr_nested<T: RtaType, U: RtaType>(
+pub(crate) fn rtattr_nested<T: RtaType, U: RtaType>(
     kind: T,
     children: impl IntoIterator<Item = Rtattr<U, Buffer>>,
 ) -> Rtattr<T, Buffer> {
@@ -52,7 +52,7 @@ pub fn rtattr_nested<T: RtaType, U: RtaType>(
 }
 
 /// Serializes a message or a list of attributes.
-pub fn serialize(value: &impl ToBytes) -> Vec<u8> {
+pub(crate) fn serialize(value: &impl ToBytes) -> Vec<u8> {
     let mut bytes = Cursor::new(Vec::with_capacity(INITIAL_CAPACITY));
     value.to_bytes(&mut bytes).expect("writing to a Vec cannot fail");
     bytes.into_inner()
@@ -71,7 +71,7 @@ pub fn payload<T>(attribute: &impl Attribute<T>) -> &[u8] {
 /// Reads a string up to the first NUL. Returns `None` if it is not UTF-8.
 ///
 /// neli's own conversion to `String` panics on an empty payload.
-pub fn text<T>(attribute: &impl Attribute<T>) -> Option<&str> {
+pub(crate) fn text<T>(attribute: &impl Attribute<T>) -> Option<&str> {
     std::str::from_utf8(payload(attribute).split(|byte| *byte == 0).next()?).ok()
 }
 

@@ -70,7 +70,7 @@ impl Write for Escape<'_> {
 }
 
 /// The definition of a metric family whose samples are taken from values of type `T`.
-pub struct Family<T> {
+pub(crate) struct Family<T> {
     /// The full metric name.
     pub name: &'static str,
     /// The metric type.
@@ -83,18 +83,26 @@ pub struct Family<T> {
 
 impl<T> Family<T> {
     /// Defines a counter family.
-    pub const fn counter(name: &'static str, help: &'static str, samples: fn(&T, &mut Samples<'_>)) -> Self {
+    pub(crate) const fn counter(
+        name: &'static str,
+        help: &'static str,
+        samples: fn(&T, &mut Samples<'_>),
+    ) -> Self {
         Self { name, kind: Kind::Counter, help, samples }
     }
 
     /// Defines a gauge family.
-    pub const fn gauge(name: &'static str, help: &'static str, samples: fn(&T, &mut Samples<'_>)) -> Self {
+    pub(crate) const fn gauge(
+        name: &'static str,
+        help: &'static str,
+        samples: fn(&T, &mut Samples<'_>),
+    ) -> Self {
         Self { name, kind: Kind::Gauge, help, samples }
     }
 }
 
 /// Collects the samples that one object contributes to a [`Family`].
-pub struct Samples<'a> {
+pub(crate) struct Samples<'a> {
     metrics: &'a mut Metrics,
     name: &'static str,
     labels: &'a Labels,
@@ -102,12 +110,12 @@ pub struct Samples<'a> {
 
 impl Samples<'_> {
     /// Adds a sample with the labels that identify the object being measured.
-    pub fn add(&mut self, value: impl Display) {
+    pub(crate) fn add(&mut self, value: impl Display) {
         self.metrics.sample(self.name, self.labels, value);
     }
 
     /// Adds a sample with the labels that identify the object being measured, followed by `more`.
-    pub fn add_with(&mut self, more: &[(&str, &dyn Display)], value: impl Display) {
+    pub(crate) fn add_with(&mut self, more: &[(&str, &dyn Display)], value: impl Display) {
         let labels = more.iter().fold(self.labels.clone(), |all, (name, value)| all.with(name, value));
         self.metrics.sample(self.name, &labels, value);
     }
@@ -136,7 +144,7 @@ impl Metrics {
     }
 
     /// Writes each family with the samples of all labelled objects in `things`.
-    pub fn families<T>(&mut self, families: &[Family<T>], things: &[(Labels, &T)]) {
+    pub(crate) fn families<T>(&mut self, families: &[Family<T>], things: &[(Labels, &T)]) {
         for Family { name, kind, help, samples } in families {
             self.family(name, *kind, help);
             for (labels, thing) in things {

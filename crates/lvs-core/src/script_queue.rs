@@ -10,7 +10,7 @@ use crate::time::Time;
 
 /// The longest time that a running script blocks its queue and counts toward the concurrency limit. Both end
 /// earlier if the next script starts without waiting for it.
-pub const SCRIPT_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const SCRIPT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest time that the predecessors of a script can delay it.
 pub(crate) const MAX_DELAY: Duration = Duration::from_secs(1);
 /// The delay between scripts that were queued together behind a slow one, so that quick ones still run in order.
@@ -23,7 +23,7 @@ const MAX_WAITING: usize = 64;
 
 /// A bounded queue of scripts that run one at a time.
 #[derive(Clone, Debug)]
-pub struct Queue<T> {
+pub(crate) struct Queue<T> {
     /// Each waiting script, with the time at which it began to wait for an earlier one.
     waiting: VecDeque<(T, Option<Time>)>,
     /// The ID of the running script and the time at which it started.
@@ -40,7 +40,7 @@ impl<T> Default for Queue<T> {
 
 impl<T> Queue<T> {
     /// Appends a script. If the queue is full, the oldest waiting script is dropped.
-    pub fn push(&mut self, script: T) {
+    pub(crate) fn push(&mut self, script: T) {
         if self.waiting.len() >= MAX_WAITING {
             self.waiting.pop_front();
             self.lost += 1;
@@ -82,42 +82,42 @@ impl<T> Queue<T> {
     }
 
     /// Removes and returns the next script, unless one is running. Call [`Queue::started`] after starting it.
-    pub fn take(&mut self) -> Option<T> {
+    pub(crate) fn take(&mut self) -> Option<T> {
         if self.running.is_some() { None } else { self.waiting.pop_front().map(|(script, _)| script) }
     }
 
     /// Records that a script was started with the ID `number`.
-    pub fn started(&mut self, number: u64, now: Time) {
+    pub(crate) fn started(&mut self, number: u64, now: Time) {
         self.running = Some((number, now));
     }
 
     /// Records that the script with the ID `number` exited. Returns true if it was blocking this queue.
-    pub fn ended(&mut self, number: u64) -> bool {
+    pub(crate) fn ended(&mut self, number: u64) -> bool {
         self.running.take_if(|(n, _)| *n == number).is_some()
     }
 
     /// Unblocks the queue and returns true if the running script has exceeded its timeout. The script is not killed.
-    pub fn expire_running(&mut self, now: Time) -> bool {
+    pub(crate) fn expire_running(&mut self, now: Time) -> bool {
         self.running.take_if(|(_, start)| *start + SCRIPT_TIMEOUT <= now).is_some()
     }
 
     /// Returns when the running script times out, at which point [`Queue::expire_running`] should be called.
-    pub fn deadline(&self) -> Option<Time> {
+    pub(crate) fn deadline(&self) -> Option<Time> {
         self.running.map(|(_, start)| start + SCRIPT_TIMEOUT)
     }
 
     /// Returns true if a script is waiting to start.
-    pub fn is_waiting(&self) -> bool {
+    pub(crate) fn is_waiting(&self) -> bool {
         !self.waiting.is_empty()
     }
 
     /// Returns true if no script is waiting or running.
-    pub fn is_idle(&self) -> bool {
+    pub(crate) fn is_idle(&self) -> bool {
         self.waiting.is_empty() && self.running.is_none()
     }
 
     /// Returns the number of scripts dropped since the last call.
-    pub fn take_lost(&mut self) -> u64 {
+    pub(crate) fn take_lost(&mut self) -> u64 {
         std::mem::take(&mut self.lost)
     }
 }

@@ -70,7 +70,7 @@ pub fn no_director_hint(file: &str) -> Option<&'static str> {
 
 /// Returns the command that starts `daemon` with the files that this host has. If that command has a password, this is
 /// an instruction in words.
-pub fn start_command(daemon: Daemon) -> String {
+pub(crate) fn start_command(daemon: Daemon) -> String {
     let deployment = Deployment::detect();
     let command = deployment.start(daemon.name());
     if deployment != Deployment::SeparateCommands {

@@ -26,7 +26,7 @@ pub struct Env {
 }
 
 /// Reads the key file at an absolute path.
-pub type ReadKeyFile = fn(&str) -> io::Result<KeyFile>;
+pub(crate) type ReadKeyFile = fn(&str) -> io::Result<KeyFile>;
 
 /// A key file of `auth_hmac`.
 pub struct KeyFile {
@@ -45,7 +45,7 @@ pub struct Host {
     /// The world-readable configuration files, named as they were given or included.
     pub exposed: BTreeSet<String>,
     /// The reason why each missing or disallowed program cannot be run, keyed by
-    /// [`Command::program_and_user`](crate::conf::model::Command::program_and_user).
+    /// `Command::program_and_user`.
     pub refused: BTreeMap<String, String>,
     /// The host's IP addresses.
     pub addresses: BTreeSet<IpAddr>,

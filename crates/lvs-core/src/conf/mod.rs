@@ -22,12 +22,14 @@ mod syntax;
 mod umask;
 mod validate;
 
-pub use environment::{DroppedVrrp, Env, Host, KeyFile, ReadKeyFile, RegexValidator};
+pub(crate) use environment::ReadKeyFile;
+pub use environment::{DroppedVrrp, Env, Host, KeyFile, RegexValidator};
 pub use findings::{At, Diag, Excerpt, Files, Place, Severity};
 pub use limits::MAX_FILE_BYTES;
 pub use model::Config;
 pub use pipeline::{Parsed, parse};
-pub use syntax::{IncludeError, Loader, NoFiles, decode, decoded};
+pub(crate) use syntax::decoded;
+pub use syntax::{IncludeError, Loader, NoFiles, decode};
 pub use umask::parse_umask;
 pub use validate::{avoid_vmac_names, both_roles};
 

@@ -4,7 +4,7 @@ use crate::conf::model::{RealServer, VirtualServer};
 
 /// The health of all virtual servers, in configuration order.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Health {
+pub(crate) struct Health {
     /// One entry per element of [`Config::virtual_servers`](crate::conf::Config::virtual_servers).
     pub services: Vec<ServiceHealth>,
 }

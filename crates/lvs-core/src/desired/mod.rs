@@ -7,11 +7,11 @@ mod health_from_table;
 mod service_keys;
 mod weights_and_sorry_server;
 
-pub use health_and_quorum::{Health, ServerHealth, ServiceHealth, starts_down};
+pub use health_and_quorum::{ServerHealth, ServiceHealth, starts_down};
 pub use health_from_table::{serving, table_weights};
 pub use service_keys::{Reserved, keys, reserved};
 pub(crate) use weights_and_sorry_server::entry_endpoint;
-pub use weights_and_sorry_server::{entries, table, table_endpoint, with_all_alive};
+pub use weights_and_sorry_server::{entries, table_endpoint, with_all_alive};
 
 #[cfg(test)]
 mod tests;

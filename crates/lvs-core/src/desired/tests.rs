@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 
+use super::health_and_quorum::Health;
 use super::weights_and_sorry_server::service;
+use super::weights_and_sorry_server::table;
 use super::*;
 use crate::addr::{Endpoint, Family};
 use crate::conf::model::{

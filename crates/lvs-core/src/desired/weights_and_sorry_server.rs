@@ -11,7 +11,7 @@ use crate::conf::{At, Config};
 use crate::ipvs::table::{Forward, Server, Service, ServiceEntry, ServiceKey, Table};
 
 /// Returns the desired table for a configuration and the health of its real servers.
-pub fn table(config: &Config, health: &Health) -> Table {
+pub(crate) fn table(config: &Config, health: &Health) -> Table {
     let mut services = BTreeMap::new();
     let each = config.virtual_servers.iter().zip(&health.services).zip(keys(config));
     for ((vs, health), keys) in each {

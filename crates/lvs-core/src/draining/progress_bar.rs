@@ -28,7 +28,7 @@ pub struct RemainingConnections {
 
 impl RemainingConnections {
     /// Returns the sum of active, inactive and persistent connections.
-    pub fn total(&self) -> u64 {
+    pub(crate) fn total(&self) -> u64 {
         self.active + self.inactive + self.persistent
     }
 }

@@ -21,7 +21,7 @@ const EOPNOTSUPP: i32 = 95;
 const EAFNOSUPPORT: i32 = 97;
 
 /// Returns why `op` failed with `errno` and, where possible, what to try. The text is one line without a final period.
-pub fn explain(op: &Op, errno: i32) -> String {
+pub(crate) fn explain(op: &Op, errno: i32) -> String {
     match errno {
         EPERM => "permission denied: the IPVS table needs CAP_NET_ADMIN".to_owned(),
         ENOMEM => "the kernel is out of memory".to_owned(),

@@ -66,7 +66,7 @@ pub(super) fn in_order(ipvs: &mut (impl Ipvs + ?Sized), ops: &dyn Ops, stop: Sto
 }
 
 /// Applies the operations in an order that is faster for the kernel, with the same result as applying them in sequence.
-pub fn fast(ipvs: &mut (impl Ipvs + ?Sized), ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
+pub(crate) fn fast(ipvs: &mut (impl Ipvs + ?Sized), ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
     let is_large = ops.count() > BATCH;
     let groups = Groups::of(ops).filter(|groups| is_large || groups.any_defers_scheduler());
     let Some(mut groups) = groups else { return in_order(ipvs, ops, stop) };

@@ -1,8 +1,8 @@
 //! The kernel's IPVS state as plain values, with request encoding ([`wire::encode`]), response decoding
-//! ([`wire::decode`]) and error messages ([`error_messages`]).
+//! ([`wire::decode`]) and error messages (`error_messages`).
 
 pub mod connection;
-pub mod error_messages;
+pub(crate) mod error_messages;
 #[cfg(feature = "testing")]
 pub mod fake;
 mod interface;

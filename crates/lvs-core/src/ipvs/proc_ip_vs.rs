@@ -32,7 +32,7 @@ impl Name {
     }
 
     /// Returns the service key, using `family` for a firewall mark.
-    pub fn key_in(self, family: Family) -> ServiceKey {
+    pub(crate) fn key_in(self, family: Family) -> ServiceKey {
         match self {
             Self::Addr(protocol, vip) => ServiceKey::Addr { protocol, vip },
             Self::Mark(mark) => ServiceKey::Mark { mark, family },

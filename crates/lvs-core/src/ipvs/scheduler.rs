@@ -27,7 +27,8 @@ pub struct Scheduler {
 pub const DEFAULT: &str = "wlc";
 
 /// The three service flags whose meaning depends on the scheduler.
-pub const FLAGS: [ServiceFlags; 3] = [ServiceFlags::SCHED_1, ServiceFlags::SCHED_2, ServiceFlags::SCHED_3];
+pub(crate) const FLAGS: [ServiceFlags; 3] =
+    [ServiceFlags::SCHED_1, ServiceFlags::SCHED_2, ServiceFlags::SCHED_3];
 
 /// The generic flag names, which are valid for every scheduler.
 pub const GENERAL: [&str; 3] = ["flag-1", "flag-2", "flag-3"];
@@ -69,7 +70,7 @@ impl Scheduler {
     }
 
     /// Looks up a scheduler by name.
-    pub fn named(name: &str) -> Option<&'static Self> {
+    pub(crate) fn named(name: &str) -> Option<&'static Self> {
         ALL.iter().find(|scheduler| scheduler.name == name)
     }
 
@@ -91,7 +92,7 @@ impl Scheduler {
     }
 
     /// Looks up a flag by name among the flags of all schedulers.
-    pub fn flag(name: &str) -> Option<ServiceFlags> {
+    pub(crate) fn flag(name: &str) -> Option<ServiceFlags> {
         let index = |names: &[&str; 3]| names.iter().position(|n| *n == name);
         ALL.iter().find_map(|scheduler| index(&scheduler.flags)).map(|index| FLAGS[index])
     }

@@ -148,7 +148,7 @@ pub const SCHEDULERS: [&str; scheduler::ALL.len()] = {
 pub const ENGINES: [&str; 1] = ["sip"];
 
 /// The maximum length in bytes of a scheduler or persistence engine name, without the terminating NUL.
-pub const MAX_NAME_BYTES: usize = 15;
+pub(crate) const MAX_NAME_BYTES: usize = 15;
 
 /// The configurable settings of a virtual service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -187,7 +187,7 @@ impl Service {
     }
 
     /// Returns the netmask that gives each client its own persistence template.
-    pub fn default_netmask(family: Family) -> u32 {
+    pub(crate) fn default_netmask(family: Family) -> u32 {
         match family {
             Family::Inet => u32::MAX,
             Family::Inet6 => 128,

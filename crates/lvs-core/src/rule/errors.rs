@@ -73,7 +73,7 @@ pub struct IgnoredOption {
 
 impl IgnoredOption {
     /// Creates the warning for a real server port that is ignored because only NAT can translate ports.
-    pub fn port(written: u16, used: u16) -> Self {
+    pub(crate) fn port(written: u16, used: u16) -> Self {
         Self {
             code: "port-differs",
             text: format!(

@@ -21,12 +21,10 @@ pub use errors::{IgnoredOption, ParseError};
 pub use name_resolver::{Names, NoNames};
 pub use options::{CommandKind, Opt, OptionInfo, Takes, options};
 pub use parse::{parse, parse_with_dropped};
-pub use print::{
-    Dialect, Numeric, Spelling, Style, add_server, add_service, join, netmask, protocol, role, target,
-};
+pub use print::{Dialect, Numeric, Spelling, Style, add_server, add_service, join, netmask, protocol, role};
 pub use restore_fast_path::saved_server;
 pub use scheduler_flags::scheduler_flags;
-pub use values::MAX_TIMEOUT_SECS;
+pub(crate) use values::MAX_TIMEOUT_SECS;
 
 #[cfg(test)]
 mod tests;

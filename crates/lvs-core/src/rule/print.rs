@@ -65,7 +65,7 @@ pub fn add_server(
 }
 
 /// Writes the option that identifies a service, such as `-t 10.0.0.1:80` or `-f 5 -6`.
-pub fn target(out: &mut dyn Write, style: Style<'_>, key: &ServiceKey) -> fmt::Result {
+pub(crate) fn target(out: &mut dyn Write, style: Style<'_>, key: &ServiceKey) -> fmt::Result {
     match key {
         ServiceKey::Addr { protocol, vip } => {
             out.write_str(match protocol {

@@ -9,7 +9,7 @@ use crate::ipvs::table::Protocol;
 use crate::text::integer::c_unsigned;
 
 /// The maximum timeout in seconds: 31 days.
-pub const MAX_TIMEOUT_SECS: u32 = 31 * 86400;
+pub(crate) const MAX_TIMEOUT_SECS: u32 = 31 * 86400;
 /// The maximum length of a scheduler, engine or interface name. The kernel's field has 16 bytes including the NUL.
 const MAX_NAME_BYTES: usize = 15;
 

@@ -23,19 +23,19 @@ pub struct Excerpts {
 
 impl Excerpts {
     /// Creates a line lookup for several files.
-    pub fn new(files: &Files, texts: Texts) -> Self {
+    pub(crate) fn new(files: &Files, texts: Texts) -> Self {
         Self { files: files.clone(), texts, newlines: OnceCell::new() }
     }
 
     /// Creates a line lookup for a single file.
-    pub fn one(name: &str, text: &str) -> Self {
+    pub(crate) fn one(name: &str, text: &str) -> Self {
         let mut files = Files::default();
         files.add(name);
         Self::new(&files, Texts::from([(name.to_owned(), text.as_bytes().to_vec())]))
     }
 
     /// Returns the source line at `place`, or `None` if there is no such file or line.
-    pub fn excerpt(&self, place: Place) -> Option<Excerpt> {
+    pub(crate) fn excerpt(&self, place: Place) -> Option<Excerpt> {
         let file = self.files.name(place.file);
         let index = || self.texts.iter().map(|(name, text)| (name.clone(), newline_index(text))).collect();
         let text = self.texts.get(file)?;

@@ -11,14 +11,14 @@ use crate::ipvs::plan::Timeouts;
 use crate::ipvs::table::{ServiceKey, Table};
 
 /// Identifies a service, or one of its real servers.
-pub type Item = (ServiceKey, Option<Endpoint>);
+pub(crate) type Item = (ServiceKey, Option<Endpoint>);
 
 /// A table with its source locations and the related keepalived.conf settings.
 #[derive(Debug, Default)]
 pub struct Located {
     /// The table that the file defines.
     pub table: Table,
-    /// The source location of each service and server, sorted by [`Self::ordered`]. For duplicates, the first is used.
+    /// The source location of each service and server, sorted by `Self::ordered`. For duplicates, the first is used.
     pub places: Vec<(Item, Place)>,
     /// The source text for excerpts.
     pub excerpts: Excerpts,
@@ -61,7 +61,7 @@ impl Located {
 
     /// Sorts `places` for lookup. The sort is stable, so the first of two duplicates stays first.
     #[must_use]
-    pub fn ordered(mut self) -> Self {
+    pub(crate) fn ordered(mut self) -> Self {
         self.places.sort_by_key(|(item, _)| *item);
         self
     }

@@ -7,5 +7,5 @@ mod located_table;
 mod warnings;
 
 pub use excerpt::{Excerpts, Texts};
-pub use located_table::{Item, Located};
+pub use located_table::Located;
 pub use warnings::{Host, Reach, warnings};

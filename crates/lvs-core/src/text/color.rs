@@ -1,7 +1,7 @@
 //! ANSI colors for findings.
 
 /// Adds ANSI colors to findings: each severity label and the `^` markers below its excerpt get the severity's color.
-pub fn coloured(findings: &str) -> String {
+pub(crate) fn coloured(findings: &str) -> String {
     const PLAIN: &str = "\x1b[0m";
     let severities = [("error", "\x1b[1;31m"), ("warning", "\x1b[1;33m"), ("note", "\x1b[1;36m")];
     let (mut out, mut colour) = (String::with_capacity(findings.len() + 256), "");

@@ -1,13 +1,13 @@
 //! Parses integers whose prefix selects the radix.
 
 /// Parses a decimal integer with an optional sign, or a hexadecimal one after `0x`. A leading zero has no meaning.
-pub fn decimal_or_hex<T: TryFrom<i64>>(text: &str) -> Option<T> {
+pub(crate) fn decimal_or_hex<T: TryFrom<i64>>(text: &str) -> Option<T> {
     let (digits, radix) = text.strip_prefix("0x").map_or((text, 10), |digits| (digits, 16));
     i64::from_str_radix(digits, radix).ok()?.try_into().ok()
 }
 
 /// Parses an unsigned integer as C writes it: decimal, hexadecimal (`0x10`) or octal (`010`).
-pub fn c_unsigned<T: TryFrom<u64>>(text: &str) -> Option<T> {
+pub(crate) fn c_unsigned<T: TryFrom<u64>>(text: &str) -> Option<T> {
     let (digits, radix) = match text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")) {
         Some(digits) => (digits, 16),
         None => (text, if text.starts_with('0') { 8 } else { 10 }),

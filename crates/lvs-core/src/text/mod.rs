@@ -1,14 +1,15 @@
 //! Text helpers for messages.
 
 mod color;
-pub mod integer;
+pub(crate) mod integer;
 pub(super) mod lookalike;
 pub(super) mod sanitize;
 pub(super) mod spelling;
 mod wrap;
 
-pub use color::coloured;
+pub(crate) use color::coloured;
 pub use lookalike::describe as describe_lookalike;
-pub use sanitize::{lossy, plain, plain_lines, printable};
+pub(crate) use sanitize::plain_lines;
+pub use sanitize::{lossy, plain, printable};
 pub use spelling::{nearest, pluralize};
 pub use wrap::wrap;

@@ -61,7 +61,7 @@ fn escaped(out: &mut String, c: char) {
 }
 
 /// Applies [`plain`] to each line of `text`.
-pub fn plain_lines(text: &str) -> String {
+pub(crate) fn plain_lines(text: &str) -> String {
     text.split('\n').map(|line| plain(line.to_owned())).collect::<Vec<_>>().join("\n")
 }
 

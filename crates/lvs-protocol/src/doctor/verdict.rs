@@ -78,7 +78,7 @@ impl Service {
     }
 
     /// Marks the VIP as another director's.
-    pub fn elsewhere(self) -> Self {
+    pub(crate) fn elsewhere(self) -> Self {
         Self { held_here: false, ..self }
     }
 }

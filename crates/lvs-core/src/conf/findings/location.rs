@@ -89,7 +89,7 @@ pub struct Files(Vec<String>);
 
 impl Files {
     /// Adds a file and returns its number. Files beyond 65,535 share the last number.
-    pub fn add(&mut self, name: &str) -> u16 {
+    pub(crate) fn add(&mut self, name: &str) -> u16 {
         let number = u16::try_from(self.0.len()).unwrap_or(u16::MAX);
         self.0.push(name.to_owned());
         number

@@ -14,7 +14,7 @@ use crate::text::pluralize;
 use crate::text::sanitize::plain;
 
 /// The tool whose `check` explains every finding in full.
-pub const ALL: Tool = Tool::Tcpcheck;
+pub(crate) const ALL: Tool = Tool::Tcpcheck;
 
 /// The output format of `check`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -81,8 +81,8 @@ pub fn run_for(
 
 /// Formats `findings`. `contents` describes the configuration for the summary line.
 ///
-/// In text format, only a finding's [`Diag::teller`] and the tool [`ALL`] print it in full. Other tools print one line
-/// for each error that stops them and refer to [`ALL`] for the rest. The exit status and JSON output cover all findings.
+/// In text format, only a finding's [`Diag::teller`] and tcpcheck print it in full. Other tools print one line
+/// for each error that stops them and refer to tcpcheck for the rest. The exit status and JSON output cover all findings.
 pub fn report(
     tool: Option<Tool>,
     name: &str,
@@ -213,7 +213,7 @@ fn format_repetitions(lines: &[u32]) -> String {
 }
 
 /// Returns a summary of the numbers of virtual routers, virtual servers and real servers.
-pub fn contents(config: &Config) -> String {
+pub(crate) fn contents(config: &Config) -> String {
     format!("{}, {}", pluralize(config.instances.len(), "virtual router"), services(config))
 }
 

@@ -236,7 +236,7 @@ impl TrackProcess {
 
 impl VirtualServer {
     /// Creates a virtual server for `target` with default settings and no real servers.
-    pub fn new(target: At<Target>) -> Self {
+    pub(crate) fn new(target: At<Target>) -> Self {
         let family = match &target.value {
             Target::Addr(e) => Family::of(e.addr),
             _ => Family::Inet,
@@ -270,7 +270,7 @@ impl VirtualServer {
 
 impl RealServer {
     /// Creates a real server with default settings and no health checks.
-    pub fn new(endpoint: Endpoint, forward: Forward) -> Self {
+    pub(crate) fn new(endpoint: Endpoint, forward: Forward) -> Self {
         Self {
             endpoint: At::assumed(endpoint),
             written_port: endpoint.port,

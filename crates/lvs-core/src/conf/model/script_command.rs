@@ -21,7 +21,7 @@ impl Command {
     }
 
     /// Returns `PROGRAM [USER [GROUP]]`, the parts that determine whether the command may be run.
-    pub fn program_and_user(&self) -> String {
+    pub(crate) fn program_and_user(&self) -> String {
         let owner = [&self.user, &self.group].into_iter().flatten().map(|word| word.as_str());
         self.argv.first().map(String::as_str).into_iter().chain(owner).collect::<Vec<_>>().join(" ")
     }

@@ -56,7 +56,7 @@ pub enum GroupEntry {
 
 impl GroupEntry {
     /// Returns the number of IPVS services that this entry creates.
-    pub fn services(&self) -> usize {
+    pub(crate) fn services(&self) -> usize {
         let count = match *self {
             Self::Range { first: IpAddr::V4(a), last: IpAddr::V4(b), .. } => {
                 u128::from(u32::from(b).abs_diff(u32::from(a)))

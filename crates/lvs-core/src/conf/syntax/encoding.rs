@@ -11,7 +11,7 @@ pub fn decode(bytes: &[u8]) -> String {
 }
 
 /// Decodes like [`decode`], but borrows the input if it needs no change.
-pub fn decoded(bytes: &[u8]) -> Cow<'_, str> {
+pub(crate) fn decoded(bytes: &[u8]) -> Cow<'_, str> {
     let (text, _, _) = UTF_8.decode(bytes);
     if !text.contains('\n') && text.contains('\r') { text.replace('\r', "\n").into() } else { text }
 }

@@ -11,7 +11,8 @@ mod source_text;
 mod tree;
 mod variables;
 
-pub use encoding::{decode, decoded};
+pub use encoding::decode;
+pub(crate) use encoding::decoded;
 pub use include::{IncludeError, Loader, NoFiles};
 pub(crate) use lexer::{chars, is_blank};
 pub(super) use line_reader::read;

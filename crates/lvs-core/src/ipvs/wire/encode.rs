@@ -38,7 +38,7 @@ pub fn op(op: &Op) -> Vec<u8> {
 }
 
 /// Encodes a request that has no argument other than an optional service.
-pub fn request(command: Command, key: Option<&ServiceKey>) -> Vec<u8> {
+pub(crate) fn request(command: Command, key: Option<&ServiceKey>) -> Vec<u8> {
     message(command, key.map(|key| service(key, None)))
 }
 

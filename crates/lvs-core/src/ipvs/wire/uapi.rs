@@ -4,13 +4,13 @@ use neli::consts::genl::{Cmd, NlAttrType};
 use neli::neli_enum;
 
 /// The name of the generic netlink family.
-pub const FAMILY: &str = "IPVS";
+pub(crate) const FAMILY: &str = "IPVS";
 /// The version of the generic netlink family.
-pub const VERSION: u8 = 1;
+pub(crate) const VERSION: u8 = 1;
 
 /// Commands. All need CAP_NET_ADMIN in the user namespace of the network namespace, the reads too.
 #[neli_enum(serialized_type = "u8")]
-pub enum Command {
+pub(crate) enum Command {
     /// Add a service; also the kind of each message of a GET_SERVICE reply.
     NewService = 1,
     /// Replace a service.
@@ -49,7 +49,7 @@ impl Cmd for Command {}
 
 /// Attributes of a message.
 #[neli_enum(serialized_type = "u16")]
-pub enum CommandAttr {
+pub(crate) enum CommandAttr {
     /// Nested: a service.
     Service = 1,
     /// Nested: a server.
@@ -68,7 +68,7 @@ impl NlAttrType for CommandAttr {}
 
 /// Attributes of the reply to GET_INFO.
 #[neli_enum(serialized_type = "u16")]
-pub enum InfoAttr {
+pub(crate) enum InfoAttr {
     /// The IPVS version, such as 0x010201 for 1.2.1.
     Version = 1,
     /// Buckets of the connection table.
@@ -79,7 +79,7 @@ impl NlAttrType for InfoAttr {}
 
 /// Attributes of a service.
 #[neli_enum(serialized_type = "u16")]
-pub enum ServiceAttr {
+pub(crate) enum ServiceAttr {
     /// Address family, u16.
     Af = 1,
     /// IP protocol, u16.
@@ -109,13 +109,13 @@ pub enum ServiceAttr {
 impl NlAttrType for ServiceAttr {}
 
 /// Service flag: persistent.
-pub const F_PERSISTENT: u32 = 1;
+pub(crate) const F_PERSISTENT: u32 = 1;
 /// Service flag: the service is in the kernel's hash table. Only the kernel sets it.
-pub const F_HASHED: u32 = 2;
+pub(crate) const F_HASHED: u32 = 2;
 
 /// Attributes of a server.
 #[neli_enum(serialized_type = "u16")]
-pub enum DestAttr {
+pub(crate) enum DestAttr {
     /// Address, 16 bytes.
     Addr = 1,
     /// Port in network order.
@@ -151,11 +151,11 @@ pub enum DestAttr {
 impl NlAttrType for DestAttr {}
 
 /// The bits of [`DestAttr::FwdMethod`] that hold the forwarding method.
-pub const FWD_MASK: u32 = 7;
+pub(crate) const FWD_MASK: u32 = 7;
 
 /// Attributes of a sync daemon.
 #[neli_enum(serialized_type = "u16")]
-pub enum DaemonAttr {
+pub(crate) enum DaemonAttr {
     /// The daemon's role, u32: 1 for master, 2 for backup.
     State = 1,
     /// Interface name.
@@ -179,7 +179,7 @@ impl NlAttrType for DaemonAttr {}
 /// Counter attributes. In STATS, byte totals are u64 and the others u32. In STATS64, all are u64.
 pub mod stats {
     /// The total number of connections.
-    pub const CONNS: u16 = 1;
+    pub(crate) const CONNS: u16 = 1;
     /// The outgoing byte rate, the last counter. Attributes 1 to 10 match the field order of [`crate::ipvs::Stats`].
-    pub const OUTBPS: u16 = 10;
+    pub(crate) const OUTBPS: u16 = 10;
 }

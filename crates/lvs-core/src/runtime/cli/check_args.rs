@@ -57,7 +57,7 @@ impl ReportArgs {
 }
 
 /// Returns the parser for the `--format` option of subcommands that print findings.
-pub fn formats() -> impl TypedValueParser<Value = Format> {
+pub(crate) fn formats() -> impl TypedValueParser<Value = Format> {
     PossibleValuesParser::new(["text", "json"]).try_map(|word| word.parse::<Format>())
 }
 

@@ -12,7 +12,7 @@ mod usage_errors;
 mod wait;
 
 pub use brace_tolerance::BraceTolerance;
-pub use check_args::{CheckArgs, ReportArgs, formats};
+pub use check_args::{CheckArgs, ReportArgs};
 pub use completions::{Candidate, CompletionsArgs, dynamic_candidates, interfaces, typed_option_value};
 pub use config_id::ConfigId;
 #[cfg(feature = "testing")]

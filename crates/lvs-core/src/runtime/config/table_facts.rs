@@ -76,6 +76,6 @@ fn reachability(rtnl: &mut Rtnl, addr: IpAddr) -> Reach {
 
 /// Evaluates the IPVS sysctls of this network namespace for a table. `dead_stay` means that failed servers stay in the
 /// table with weight 0. The result is empty if IPVS is not loaded.
-pub fn evaluate_sysctls(table: &Table, dead_stay: bool) -> Vec<Setting> {
+pub(crate) fn evaluate_sysctls(table: &Table, dead_stay: bool) -> Vec<Setting> {
     evaluate(table, dead_stay, |name| sysctl::read(&Key::path(&format!("net/ipv4/vs/{name}"))).ok().flatten())
 }

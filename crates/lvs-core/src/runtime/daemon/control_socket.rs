@@ -76,7 +76,7 @@ impl LineServer {
     }
 
     /// Returns the path of the socket.
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 

@@ -33,7 +33,7 @@ pub fn address(text: &str) -> Result<SocketAddr, String> {
 }
 
 /// A non-blocking HTTP server for `/metrics`.
-pub struct MetricsServer {
+pub(crate) struct MetricsServer {
     clients: Clients<TcpListener>,
     /// The client numbers and request heads that wait for the metrics.
     waiting: Vec<(u64, Vec<u8>)>,
@@ -46,7 +46,7 @@ impl MetricsServer {
     ///
     /// # Errors
     /// The address is in use, or binding it is not permitted.
-    pub fn listen(address: SocketAddr) -> io::Result<Self> {
+    pub(crate) fn listen(address: SocketAddr) -> io::Result<Self> {
         let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
         socket.set_reuse_address(true)?;
         match address {
@@ -65,7 +65,7 @@ impl MetricsServer {
     }
 
     /// Serves all ready connections. Calls `metrics` if a request is pending and the cache has expired.
-    pub fn serve(&mut self, now: Time, metrics: impl FnOnce() -> String) {
+    pub(crate) fn serve(&mut self, now: Time, metrics: impl FnOnce() -> String) {
         if self.needs_text(now) {
             self.answer(now, metrics());
         }
@@ -90,12 +90,12 @@ impl MetricsServer {
     }
 
     /// Returns the time at which the cached metrics expire.
-    pub fn deadline(&self) -> Option<Time> {
+    pub(crate) fn deadline(&self) -> Option<Time> {
         self.last.as_ref().map(|(rendered, _)| *rendered + CACHE_TTL)
     }
 
     /// Frees the cached metrics if they have expired.
-    pub fn tick(&mut self, now: Time) {
+    pub(crate) fn tick(&mut self, now: Time) {
         if self.deadline().is_some_and(|due| due <= now) {
             self.last = None;
             memory::trim();

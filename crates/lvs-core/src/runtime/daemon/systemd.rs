@@ -38,7 +38,7 @@ impl Systemd {
 
     /// Connects to the socket at `path`, where `@name` is an abstract socket. `watchdog_micros` is systemd's watchdog
     /// timeout.
-    pub fn new(path: Option<OsString>, watchdog_micros: Option<u64>, now: Time) -> Self {
+    pub(crate) fn new(path: Option<OsString>, watchdog_micros: Option<u64>, now: Time) -> Self {
         let socket = path.and_then(|path| match connect(&path) {
             Ok(socket) => Some(socket),
             Err(e) => {
@@ -61,7 +61,7 @@ impl Systemd {
     }
 
     /// Reports that a reload started at the time `monotonic`. [`Systemd::ready`] reports its end.
-    pub fn reloading(&mut self, monotonic: Time) {
+    pub(crate) fn reloading(&mut self, monotonic: Time) {
         self.send(&format!("RELOADING=1\nMONOTONIC_USEC={}", monotonic.as_nanos() / 1000));
     }
 

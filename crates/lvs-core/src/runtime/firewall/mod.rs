@@ -23,8 +23,8 @@ pub use rule::{Action, Rule};
 pub use ruleset::{Chain, Ruleset, Syntax};
 pub use values::Field;
 pub use verdict::{Dropped, Translation};
+pub use vrrp::allow_vrrp;
 pub(crate) use vrrp::dropped_advertisements;
-pub use vrrp::{Packet, allow_vrrp, dropped_by, dropped_vrrp};
 
 #[cfg(test)]
 mod property_tests;

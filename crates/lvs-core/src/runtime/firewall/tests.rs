@@ -1,3 +1,4 @@
+use super::vrrp::{Packet, dropped_by};
 use super::*;
 use crate::addr::{Endpoint, Family};
 use crate::ipvs::table::Protocol;

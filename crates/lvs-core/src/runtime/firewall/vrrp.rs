@@ -27,7 +27,7 @@ const FIREWALLD_COMMAND: &str = "firewall-cmd --permanent --add-protocol=112 --a
 
 /// An incoming VRRP advertisement without an authentication header.
 #[derive(Clone, Copy, Debug)]
-pub struct Packet<'a> {
+pub(crate) struct Packet<'a> {
     /// The interface that receives the advertisement.
     pub interface: &'a str,
     /// The advertisement's address family.
@@ -50,13 +50,13 @@ impl<'a> From<Packet<'a>> for Inbound<'a> {
 }
 
 /// Returns the rule that certainly drops an advertisement, or `None` if the advertisement may pass.
-pub fn dropped_by(rules: &Rulesets, packet: &Packet<'_>) -> Option<String> {
+pub(crate) fn dropped_by(rules: &Rulesets, packet: &Packet<'_>) -> Option<String> {
     Ruleset::parse(rules).drops(&(*packet).into()).into_iter().next().map(|drop| drop.rule)
 }
 
 /// Returns the kinds of VRRP advertisement (IPv4 or IPv6, multicast or unicast, all without AH) that the firewall drops
 /// on these interfaces. The result is empty if the rules cannot be listed.
-pub fn dropped_vrrp(interfaces: &BTreeSet<String>) -> Vec<DroppedVrrp> {
+pub(crate) fn dropped_vrrp(interfaces: &BTreeSet<String>) -> Vec<DroppedVrrp> {
     let kinds = [(Family::Inet, true), (Family::Inet, false), (Family::Inet6, true), (Family::Inet6, false)];
     let packets = interfaces
         .iter()

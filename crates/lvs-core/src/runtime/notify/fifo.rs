@@ -18,7 +18,7 @@ use crate::sys::process::privileged_launcher;
 
 /// A pipe that is open for writing, whether or not anyone reads it.
 #[derive(Debug)]
-pub struct Pipe {
+pub(crate) struct Pipe {
     path: String,
     file: File,
     lost: u64,
@@ -53,12 +53,12 @@ impl Pipe {
     }
 
     /// Returns the path of the pipe.
-    pub fn path(&self) -> &str {
+    pub(crate) fn path(&self) -> &str {
         &self.path
     }
 
     /// Writes a line, or drops it if the pipe is full. Returns true for the first of a series of dropped lines.
-    pub fn write(&mut self, line: &str) -> bool {
+    pub(crate) fn write(&mut self, line: &str) -> bool {
         // Writes of up to PIPE_BUF bytes are atomic.
         match self.file.write_all(line.as_bytes()) {
             Ok(()) => {

@@ -1,7 +1,7 @@
 //! Notifications about state changes: scripts, named pipes and email.
 
 mod failures;
-pub mod fifo;
+pub(crate) mod fifo;
 mod fifo_readers;
 #[cfg(feature = "mail")]
 pub mod mail;

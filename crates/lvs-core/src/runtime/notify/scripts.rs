@@ -69,7 +69,7 @@ impl<K: Ord + Display> NotifyScripts<K> {
     }
 
     /// Queues a script behind the earlier ones for the same `subject` (an instance, sync group or server).
-    pub fn push(&mut self, subject: K, job: Job, now: Time) {
+    pub(crate) fn push(&mut self, subject: K, job: Job, now: Time) {
         self.push_as(subject, "notify", job, now);
     }
 
@@ -169,7 +169,7 @@ impl<K: Ord + Display> NotifyScripts<K> {
     }
 
     /// Returns true if a script for this subject is waiting or running.
-    pub fn is_busy(&self, subject: &K) -> bool {
+    pub(crate) fn is_busy(&self, subject: &K) -> bool {
         self.queues.contains_key(subject)
     }
 

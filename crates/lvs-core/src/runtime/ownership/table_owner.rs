@@ -11,7 +11,7 @@ use crate::sys::process::permission_hint::permission_hint;
 use crate::sys::run_dir;
 
 /// The usual path of [`run_dir::LVS`].
-pub const RUN_DIR: &str = "/run/lvs";
+pub(crate) const RUN_DIR: &str = "/run/lvs";
 
 /// Ownership of the whole IPVS table. It is released on drop or when the process dies.
 #[derive(Debug)]

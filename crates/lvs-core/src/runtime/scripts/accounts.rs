@@ -25,7 +25,7 @@ impl Accounts {
     ///
     /// # Errors
     /// There is no such user or group.
-    pub fn owner(
+    pub(crate) fn owner(
         &mut self,
         user: Option<&str>,
         group: Option<&str>,

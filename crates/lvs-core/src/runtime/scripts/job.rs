@@ -199,7 +199,7 @@ impl Job {
     ///
     /// # Errors
     /// The process cannot be spawned.
-    pub fn start(&self) -> io::Result<Child> {
+    pub(crate) fn start(&self) -> io::Result<Child> {
         self.process().spawn()
     }
 
@@ -211,7 +211,7 @@ impl Job {
     /// Returns true if the script had an unusable `#!` line when it was prepared: a missing interpreter or a CRLF line end.
     ///
     /// If the kernel cannot start such a script (`ENOENT`), keepalived 2.2.7 counts the check as passed.
-    pub fn has_bad_shebang(&self) -> bool {
+    pub(crate) fn has_bad_shebang(&self) -> bool {
         self.bad_shebang
     }
 
@@ -256,7 +256,7 @@ impl Job {
 }
 
 /// Sends a signal to a command and everything that it started, unless that left its process group.
-pub fn signal(child: &Child, signal: Signal) {
+pub(crate) fn signal(child: &Child, signal: Signal) {
     if let Ok(pid) = i32::try_from(child.id()) {
         // The group may be gone already. Its ID is not reused before the child is reaped.
         let _ = killpg(Pid::from_raw(pid), signal);
@@ -264,7 +264,7 @@ pub fn signal(child: &Child, signal: Signal) {
 }
 
 /// Kills a command and everything that it started.
-pub fn kill(child: &Child) {
+pub(crate) fn kill(child: &Child) {
     signal(child, Signal::SIGKILL);
 }
 
@@ -272,7 +272,10 @@ pub fn kill(child: &Child) {
 ///
 /// # Errors
 /// There is no such user or group.
-pub fn owner(user: Option<&str>, group: Option<&str>) -> Result<(Option<u32>, Option<u32>), ScriptError> {
+pub(crate) fn owner(
+    user: Option<&str>,
+    group: Option<&str>,
+) -> Result<(Option<u32>, Option<u32>), ScriptError> {
     Accounts::default().owner(user, group)
 }
 

@@ -50,7 +50,7 @@ pub enum RunResult {
 
 impl RunResult {
     /// Returns true if the program was not started because it or its interpreter does not exist.
-    pub fn is_not_found(self) -> bool {
+    pub(crate) fn is_not_found(self) -> bool {
         self == Self::NotStarted(Errno::ENOENT as i32)
     }
 
@@ -77,7 +77,7 @@ impl fmt::Display for RunResult {
 /// A program that has exited or could not be started.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exit {
-    /// The number that [`Children::start_captured`] or [`Children::start`] returned.
+    /// The number that was returned when the program was started.
     pub number: u64,
     /// How the program ended.
     pub end: RunResult,
@@ -145,11 +145,12 @@ impl Children {
     ///
     /// # Errors
     /// The starter thread cannot be created.
-    pub fn start(&mut self, job: Job) -> io::Result<u64> {
+    pub(crate) fn start(&mut self, job: Job) -> io::Result<u64> {
         self.submit(job, false)
     }
 
-    /// Like [`Children::start`], and keeps the last line of the program's standard error. This takes a second descriptor.
+    /// Starts a program and keeps the last line of its standard error, which takes a second descriptor. Returns the number
+    /// that identifies it in [`Children::exits`].
     ///
     /// # Errors
     /// The starter thread cannot be created.
@@ -181,7 +182,7 @@ impl Children {
     }
 
     /// Returns true if no program is waiting to be started.
-    pub fn has_started(&self) -> bool {
+    pub(crate) fn has_started(&self) -> bool {
         self.starting.is_empty()
     }
 
@@ -210,16 +211,16 @@ impl Children {
     }
 
     /// Returns true if no program is running or starting.
-    pub fn is_idle(&self) -> bool {
+    pub(crate) fn is_idle(&self) -> bool {
         self.running.is_empty() && self.starting.is_empty()
     }
 
     /// Returns the number and outcome of each program that has ended since the last call.
-    pub fn ended(&mut self) -> Vec<(u64, RunResult)> {
+    pub(crate) fn ended(&mut self) -> Vec<(u64, RunResult)> {
         self.exits().into_iter().map(|exit| (exit.number, exit.end)).collect()
     }
 
-    /// Like [`Children::ended`], with the captured standard error.
+    /// Returns the programs that have ended since the last call, with their captured standard error.
     pub fn exits(&mut self) -> Vec<Exit> {
         let mut ended = Vec::new();
         let mut events = std::mem::take(&mut self.events);
@@ -342,7 +343,7 @@ impl Drop for Children {
     }
 }
 
-/// Readable when [`Children::ended`] has work to do.
+/// Readable when [`Children::exits`] has work to do.
 impl AsFd for Children {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.poll.as_fd()

@@ -35,7 +35,7 @@ const PROVISIONAL_HELP: &str =
 const MAX_SCRIPT_BYTES: u64 = 256 * 1024;
 
 /// Returns the warnings about scripts that a daemon logs when it loads `config`.
-pub fn startup_warnings(config: &Config, daemon: Tool) -> Vec<String> {
+pub(crate) fn startup_warnings(config: &Config, daemon: Tool) -> Vec<String> {
     startup_warnings_as(Compatibility::Native, config, daemon)
 }
 

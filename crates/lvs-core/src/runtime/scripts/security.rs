@@ -1,7 +1,7 @@
 //! Checks that a program can run, and whether a user other than root can change it.
 //!
 //! A user who owns or can write to a script, or to a directory on its path, controls what it does. If root runs the
-//! script, that is a privilege escalation. [`resolve`] reads the components of the path, and pure functions evaluate them.
+//! script, that is a privilege escalation. `resolve` reads the components of the path, and pure functions evaluate them.
 
 use std::fmt;
 use std::os::unix::fs::MetadataExt;
@@ -25,7 +25,7 @@ const STICKY: u32 = 0o1000;
 
 /// One component of a path, with its owner and mode.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub(crate) struct Part {
     /// The full path up to and including this component.
     pub path: PathBuf,
     /// The owner's user ID.
@@ -123,7 +123,7 @@ impl fmt::Display for WritableComponent {
 
 /// A resolved program path, and all components that the resolution passed through.
 #[derive(Debug)]
-pub struct ResolvedProgram {
+pub(crate) struct ResolvedProgram {
     /// The program's path without symbolic links.
     pub program: PathBuf,
     /// Every path component that was traversed, including those of symbolic link targets. The program comes last.
@@ -138,7 +138,7 @@ pub(crate) const MAX_LINKS: usize = 40;
 ///
 /// # Errors
 /// A component cannot be examined, or there are too many links.
-pub fn resolve(program: &Path) -> Result<ResolvedProgram, ProgramError> {
+pub(crate) fn resolve(program: &Path) -> Result<ResolvedProgram, ProgramError> {
     let mut found = ResolvedProgram { program: PathBuf::new(), parts: Vec::new() };
     let mut pending = reversed(program);
     let mut links = 0;
@@ -263,7 +263,7 @@ pub(super) fn check_mount(program: &Path) -> Result<(), ProgramError> {
 }
 
 /// Returns the first component that a user other than root can modify.
-pub fn first_writable(parts: &[Part]) -> Option<WritableComponent> {
+pub(crate) fn first_writable(parts: &[Part]) -> Option<WritableComponent> {
     let found = |p: &Part, by| Some(WritableComponent { path: p.path.clone(), by });
     parts.iter().find_map(|p| {
         // In a sticky directory, others can add entries but not replace root's. The next component is checked

@@ -4,7 +4,7 @@
 //! Links of root and of the calling user are followed. Another user's link is followed only to a file that this user could access
 //! in the same way. Pipes and devices are opened only where the caller expects them, and never when another user supplied them.
 //!
-//! A rejected path yields an [`std::io::Error`] that wraps an [`UnsafePath`]. `scripts/lab/layers` checks that the commands use this module
+//! A rejected path yields an [`std::io::Error`] that wraps an `UnsafePath`. `scripts/lab/layers` checks that the commands use this module
 //! instead of `std::fs`.
 
 mod acl;
@@ -22,7 +22,6 @@ pub(crate) use fifo_and_socket::{bind_socket, create_fifo, pin_file, pin_socket}
 pub use open::{Open, open};
 pub use read::{read, read_input, read_limited, read_state, read_to_string};
 pub use replace::{replace_contents, replace_file, replace_run_file, write_output};
-pub use trust_policy::UnsafePath;
 
 #[cfg(test)]
 mod tests;

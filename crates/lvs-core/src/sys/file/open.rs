@@ -83,7 +83,7 @@ impl Open {
     /// Opens the file.
     ///
     /// # Errors
-    /// The system's error, or `InvalidInput` with an [`UnsafePath`].
+    /// The system's error, or `InvalidInput` with an `UnsafePath`.
     pub fn open(self, path: impl AsRef<Path>) -> io::Result<File> {
         let how = if self.flags.contains(OFlag::O_EXCL) { Resolve::Entry } else { Resolve::Target };
         self.open_at(&Location::resolve(path.as_ref(), how)?)

@@ -7,6 +7,7 @@ use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 
+use super::trust_policy::UnsafePath;
 use super::*;
 
 fn mode(path: &Path) -> u32 {

@@ -8,7 +8,7 @@ use nix::libc;
 
 /// The reason why a path was refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum UnsafePath {
+pub(crate) enum UnsafePath {
     /// The path contains a symbolic link of another user, who lacks the requested access to its target. Holds the UID.
     #[error(
         "refusing to follow a symbolic link owned by user {0}; use the target's own path, or make root the link's owner (chown -h)"

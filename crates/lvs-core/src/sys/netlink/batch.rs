@@ -9,7 +9,7 @@ use super::{Message, Netlink, NetlinkError, message};
 use crate::sys::poll::readable;
 
 /// A message to be sent with others in one write.
-pub struct Request {
+pub(crate) struct Request {
     /// The message type.
     pub kind: u16,
     /// The flags, apart from `REQUEST` and `ACK`.

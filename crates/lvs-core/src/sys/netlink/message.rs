@@ -29,7 +29,7 @@ pub(super) fn append(datagram: &mut Cursor<Vec<u8>>, kind: u16, flags: NlmF, seq
 
 /// A received message.
 #[derive(Clone, Copy, Debug)]
-pub struct Message<'a> {
+pub(crate) struct Message<'a> {
     /// The message type.
     pub kind: u16,
     pub(super) flags: NlmF,

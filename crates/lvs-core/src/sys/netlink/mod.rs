@@ -6,10 +6,10 @@ pub mod ipvs;
 mod message;
 mod socket;
 
-pub use batch::Request;
+pub(crate) use batch::Request;
 pub use error::NetlinkError;
-pub use message::Message;
-pub use socket::{DumpEnd, Netlink};
+pub(crate) use message::Message;
+pub(crate) use socket::{DumpEnd, Netlink};
 
 #[cfg(test)]
 mod tests;

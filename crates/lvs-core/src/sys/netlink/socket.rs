@@ -25,7 +25,7 @@ const RECEIVE_QUEUE_BYTES: usize = 4 << 20;
 
 /// How a dump ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DumpEnd {
+pub(crate) enum DumpEnd {
     /// The dump is consistent.
     Complete,
     /// The list changed during the dump, so entries may be missing or duplicated. Repeat the dump.
@@ -33,7 +33,7 @@ pub enum DumpEnd {
 }
 
 /// A netlink socket of one protocol.
-pub struct Netlink {
+pub(crate) struct Netlink {
     socket: NlSocket,
     pub(super) seq: u32,
     /// The datagrams of the last receive.
@@ -43,12 +43,12 @@ pub struct Netlink {
 
 impl Netlink {
     /// Opens a socket for links, addresses, routes and rules.
-    pub fn route() -> io::Result<Self> {
+    pub(crate) fn route() -> io::Result<Self> {
         Self::open_with_ext_ack(NlFamily::Route)
     }
 
     /// Opens a socket for generic netlink families such as IPVS.
-    pub fn generic() -> io::Result<Self> {
+    pub(crate) fn generic() -> io::Result<Self> {
         Self::open(NlFamily::Generic)
     }
 
@@ -65,7 +65,7 @@ impl Netlink {
     }
 
     /// Opens a non-blocking rtnetlink socket that is subscribed to these multicast groups (RTNLGRP_*).
-    pub fn monitor(groups: &[u32]) -> io::Result<Self> {
+    pub(crate) fn monitor(groups: &[u32]) -> io::Result<Self> {
         let mut it = Self::open_with_ext_ack(NlFamily::Route)?;
         it.enlarge_receive_queue();
         for group in groups {
@@ -98,7 +98,12 @@ impl Netlink {
     }
 
     /// Sends one request and waits for its acknowledgement. Returns the body of the first response, if any.
-    pub fn request(&mut self, kind: u16, flags: NlmF, body: &[u8]) -> Result<Option<Vec<u8>>, NetlinkError> {
+    pub(crate) fn request(
+        &mut self,
+        kind: u16,
+        flags: NlmF,
+        body: &[u8],
+    ) -> Result<Option<Vec<u8>>, NetlinkError> {
         let seq = self.send(kind, flags | NlmF::ACK, body)?;
         let mut response = None;
         loop {

@@ -8,7 +8,8 @@ mod query;
 mod uapi;
 
 pub use drop_table::Filter;
-pub use query::{InputChain, any_table, input_chains, is_loaded};
+pub use query::is_loaded;
+pub(crate) use query::{any_table, input_chains};
 
 #[cfg(test)]
 mod tests;

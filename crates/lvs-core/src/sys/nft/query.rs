@@ -33,7 +33,7 @@ pub(super) fn is_built_in(symbols: impl BufRead) -> bool {
 ///
 /// # Errors
 /// `EPERM` without CAP_NET_ADMIN.
-pub fn any_table() -> Result<bool, NetlinkError> {
+pub(crate) fn any_table() -> Result<bool, NetlinkError> {
     // A read-only query must not make the kernel load the module.
     if !is_loaded() {
         return Ok(false);
@@ -53,7 +53,7 @@ pub fn any_table() -> Result<bool, NetlinkError> {
 
 /// An nftables base chain on the input hook.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InputChain {
+pub(crate) struct InputChain {
     family: u8,
     /// The name of the chain's table.
     pub table: String,
@@ -63,7 +63,7 @@ pub struct InputChain {
 
 impl InputChain {
     /// Returns the table's family as nft prints it.
-    pub fn family_name(&self) -> &'static str {
+    pub(crate) fn family_name(&self) -> &'static str {
         match self.family {
             uapi::IPV4 => "ip",
             uapi::IPV6 => "ip6",
@@ -72,7 +72,7 @@ impl InputChain {
     }
 
     /// Returns true if the chain processes packets of this family.
-    pub fn handles_family(&self, family: Family) -> bool {
+    pub(crate) fn handles_family(&self, family: Family) -> bool {
         self.family == uapi::INET
             || self.family == if family == Family::Inet { uapi::IPV4 } else { uapi::IPV6 }
     }
@@ -82,7 +82,7 @@ impl InputChain {
 ///
 /// # Errors
 /// `EPERM` without CAP_NET_ADMIN.
-pub fn input_chains() -> Result<Vec<InputChain>, NetlinkError> {
+pub(crate) fn input_chains() -> Result<Vec<InputChain>, NetlinkError> {
     let mut found = Vec::new();
     if any_table()? {
         let body = encode::body(0, 0, []);

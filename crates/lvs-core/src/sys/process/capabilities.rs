@@ -41,7 +41,7 @@ const FOR_SUPERVISOR: [Capability; 5] = [
 ///
 /// # Errors
 /// The kernel refused the change.
-pub fn drop_unneeded() -> Result<(), CapsError> {
+pub(crate) fn drop_unneeded() -> Result<(), CapsError> {
     let effective = for_daemon()?;
     let permitted = effective.iter().copied().chain([FOR_SCRIPTS]).collect();
     restrict(&effective, regains_on_exec().then_some(&permitted))

@@ -184,7 +184,7 @@ pub fn reset_sigchld() {
 ///
 /// # Errors
 /// The command cannot be started, or it exceeded `limit` and was killed (`TimedOut`).
-pub fn run(command: &mut Command, input: &[u8], limit: Duration) -> io::Result<Output> {
+pub(crate) fn run(command: &mut Command, input: &[u8], limit: Duration) -> io::Result<Output> {
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
     let captured = collect_output(&mut child, input, clock::now() + limit);
     if captured.is_err() {

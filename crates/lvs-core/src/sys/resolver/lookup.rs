@@ -16,7 +16,7 @@ use crate::rule;
 static SERVICES: Mutex<()> = Mutex::new(());
 
 /// Does nothing. Kept for compatibility with the first release.
-pub fn ask_getent() {}
+pub(crate) fn ask_getent() {}
 
 /// The system resolver as a [`rule::Names`]. It caches results, because a restore repeats the same names thousands of
 /// times.
@@ -54,7 +54,7 @@ fn cached<K: Eq + Hash, V: Copy>(
 }
 
 /// Returns the first IPv4 address of a host. Blocks on the resolver.
-pub fn host(name: &str) -> Option<Ipv4Addr> {
+pub(crate) fn host(name: &str) -> Option<Ipv4Addr> {
     addresses(name).first().copied()
 }
 
@@ -84,7 +84,7 @@ fn protocol_name(protocol: Protocol) -> &'static CStr {
 }
 
 /// Returns the port of a named service.
-pub fn port(name: &str, protocol: Protocol) -> Option<u16> {
+pub(crate) fn port(name: &str, protocol: Protocol) -> Option<u16> {
     let name = CString::new(name).ok()?;
     let _one = SERVICES.lock().ok()?;
     // SAFETY: both arguments are NUL-terminated; the answer is null or points to the buffer that the lock guards.

@@ -3,5 +3,5 @@
 mod lookup;
 mod per_load;
 
-pub use lookup::{System, ask_getent, host, host_name, port, service_name};
+pub use lookup::{System, host_name, service_name};
 pub use per_load::Lookups;

@@ -36,7 +36,7 @@ impl DeletionMonitor {
     ///
     /// # Errors
     /// Reading from the netlink socket fails.
-    pub fn any(&mut self) -> Result<bool, NetlinkError> {
+    pub(crate) fn any(&mut self) -> Result<bool, NetlinkError> {
         self.read(|_| {})
     }
 
