@@ -130,16 +130,6 @@ pub enum HostPort {
     Endpoint(Endpoint),
 }
 
-impl HostPort {
-    /// Returns true if `endpoint` has this address and, if a port was given, this port.
-    pub(crate) fn covers(self, endpoint: Endpoint) -> bool {
-        match self {
-            Self::Host(addr) => addr == endpoint.addr,
-            Self::Endpoint(one) => one == endpoint,
-        }
-    }
-}
-
 impl fmt::Display for HostPort {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -290,14 +280,9 @@ mod tests {
     }
 
     #[test]
-    fn a_host_without_a_port_covers_all_of_its_endpoints() {
-        let covers = |text: &str, endpoint: &str| {
-            text.parse::<HostPort>().map(|h| h.covers(endpoint.parse().unwrap()))
-        };
-        assert_eq!(covers("10.0.0.1", "10.0.0.1:80"), Ok(true));
-        assert_eq!(covers("10.0.0.1:80", "10.0.0.1:80"), Ok(true));
-        assert_eq!(covers("10.0.0.1:81", "10.0.0.1:80"), Ok(false));
-        assert_eq!(covers("fd00::1", "[fd00::1]:80"), Ok(true));
+    fn the_port_of_a_host_is_optional() {
+        assert_eq!("10.0.0.1".parse(), Ok(HostPort::Host([10, 0, 0, 1].into())));
+        assert_eq!("10.0.0.1:80".parse(), Ok(HostPort::Endpoint("10.0.0.1:80".parse().unwrap())));
         assert_eq!("[fd00::1]".parse::<HostPort>().map(|h| h.to_string()), Ok("fd00::1".to_owned()));
         for wrong in ["[10.0.0.1]", "[fd00::1", "fd00::1]", "[]", "web1", "10.0.0.1:", "10.0.0.1:65536"] {
             assert!(wrong.parse::<HostPort>().is_err(), "{wrong}");

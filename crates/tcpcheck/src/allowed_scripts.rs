@@ -53,7 +53,7 @@ impl Programs {
             }
             validator.scripts.cache_owner(&fifo, &mut validator.programs.accounts);
         }
-        for line in script_warnings::startup_warnings_as(compatibility, config, Tool::Tcpcheck) {
+        for line in script_warnings::startup_warnings(compatibility, config, Tool::Tcpcheck) {
             validator.notes.push((Level::Warn, line));
         }
         (validator.programs, validator.notes)

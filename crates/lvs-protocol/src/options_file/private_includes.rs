@@ -22,7 +22,7 @@ const DEFINED_ELSEWHERE: [&str; 6] = [
 /// Validates a file, without the findings about includes that this user may not read, and about whatever those may define.
 pub(super) fn validate_readable_part(path: &str) -> Result<(Config, Vec<Diag>), IncludeError> {
     let mut loader = SkippingLoader::default();
-    let text = loader.disk.try_read(path)?;
+    let text = loader.disk.read(path)?;
     let (config, mut findings) = validate_text(Compatibility::Native, path, &text, &mut loader);
     if loader.has_skipped {
         findings.retain(|finding| !DEFINED_ELSEWHERE.contains(&finding.code));
@@ -38,20 +38,12 @@ struct SkippingLoader {
 }
 
 impl Loader for SkippingLoader {
-    fn find(&mut self, from: &str, pattern: &str) -> Result<Vec<String>, String> {
+    fn find(&mut self, from: &str, pattern: &str) -> Result<Vec<String>, IncludeError> {
         self.disk.find(from, pattern)
     }
 
-    fn read(&mut self, path: &str) -> Result<Vec<u8>, String> {
-        self.disk.read(path)
-    }
-
-    fn try_find(&mut self, from: &str, pattern: &str) -> Result<Vec<String>, IncludeError> {
-        self.disk.try_find(from, pattern)
-    }
-
-    fn try_read(&mut self, path: &str) -> Result<Vec<u8>, IncludeError> {
-        match self.disk.try_read(path) {
+    fn read(&mut self, path: &str) -> Result<Vec<u8>, IncludeError> {
+        match self.disk.read(path) {
             Err(IncludeError::Unreadable(_)) if is_private(path) => {
                 self.has_skipped = true;
                 Ok(Vec::new())

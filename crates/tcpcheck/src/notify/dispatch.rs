@@ -115,7 +115,7 @@ impl Notifications {
         self.scripts.clear_failures(&subject);
         let Some(command) = command else { return };
         match self.programs.job(command) {
-            Some(job) => self.scripts.push_as(subject, keyword, job, now),
+            Some(job) => self.scripts.push(subject, keyword, job, now),
             None => self.scripts.skip(&subject, keyword, command, now),
         }
     }

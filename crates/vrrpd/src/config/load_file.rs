@@ -75,7 +75,7 @@ impl ConfigFile {
         {
             bail!(NothingToDo(path.to_owned()));
         }
-        for line in script_warnings::startup_warnings_as(compatibility, &config, Tool::Vrrpd) {
+        for line in script_warnings::startup_warnings(compatibility, &config, Tool::Vrrpd) {
             log::warn!("{line}");
         }
         let ours = |l: &LeftOut| TOP.find(l.block).is_some_and(|k| k.status.is_used_by(Tool::Vrrpd));

@@ -131,7 +131,7 @@ impl Notifier {
             script_calls(&entry.notify, kind, name, event, priority)
         {
             match entry.jobs.iter().find(|(known, _)| known == command) {
-                Some((_, job)) => self.scripts.push_as(subject.clone(), keyword, job.with(arguments), now),
+                Some((_, job)) => self.scripts.push(subject.clone(), keyword, job.with(arguments), now),
                 None => self.scripts.skip(&subject, keyword, command, now),
             }
         }

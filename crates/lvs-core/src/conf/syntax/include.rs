@@ -36,7 +36,7 @@ impl Reader<'_, '_> {
             return;
         }
         let from = self.path.last().cloned().unwrap_or_default();
-        let found = match self.loader.try_find(&from, pattern) {
+        let found = match self.loader.find(&from, pattern) {
             Ok(found) => found,
             Err(why) => return self.report_include(keyword, pattern, &why, place),
         };
@@ -55,7 +55,7 @@ impl Reader<'_, '_> {
                 );
                 continue;
             }
-            match self.loader.try_read(&path) {
+            match self.loader.read(&path) {
                 Ok(bytes) => self.file(&path, bytes.into(), place),
                 Err(why) => self.report_include(keyword, &path, &why, place),
             }
@@ -105,29 +105,13 @@ pub trait Loader {
     ///
     /// # Errors
     /// Returns the reason if the pattern cannot be resolved.
-    fn find(&mut self, from: &str, pattern: &str) -> Result<Vec<String>, String>;
+    fn find(&mut self, from: &str, pattern: &str) -> Result<Vec<String>, IncludeError>;
 
     /// Reads a file that [`Loader::find`] returned.
     ///
     /// # Errors
     /// Returns the reason if the file cannot be read.
-    fn read(&mut self, path: &str) -> Result<Vec<u8>, String>;
-
-    /// Like [`Loader::find`], with the kind of failure. The parser calls this method.
-    ///
-    /// # Errors
-    /// By default, every error of [`Loader::find`] as [`IncludeError::Missing`].
-    fn try_find(&mut self, from: &str, pattern: &str) -> Result<Vec<String>, IncludeError> {
-        self.find(from, pattern).map_err(IncludeError::Missing)
-    }
-
-    /// Like [`Loader::read`], with the kind of failure. The parser calls this method.
-    ///
-    /// # Errors
-    /// By default, every error of [`Loader::read`] as [`IncludeError::Missing`].
-    fn try_read(&mut self, path: &str) -> Result<Vec<u8>, IncludeError> {
-        self.read(path).map_err(IncludeError::Missing)
-    }
+    fn read(&mut self, path: &str) -> Result<Vec<u8>, IncludeError>;
 
     /// Returns the environment variables for `${_ENV NAME}`.
     fn variables(&self) -> HashMap<String, String> {
@@ -150,11 +134,11 @@ pub trait Loader {
 pub struct NoFiles;
 
 impl Loader for NoFiles {
-    fn find(&mut self, _from: &str, _pattern: &str) -> Result<Vec<String>, String> {
-        Err("no files can be included here".to_owned())
+    fn find(&mut self, _from: &str, _pattern: &str) -> Result<Vec<String>, IncludeError> {
+        Err(IncludeError::Missing("no files can be included here".to_owned()))
     }
 
-    fn read(&mut self, _path: &str) -> Result<Vec<u8>, String> {
-        Err("no files can be included here".to_owned())
+    fn read(&mut self, _path: &str) -> Result<Vec<u8>, IncludeError> {
+        Err(IncludeError::Missing("no files can be included here".to_owned()))
     }
 }

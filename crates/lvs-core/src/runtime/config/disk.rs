@@ -20,22 +20,14 @@ pub struct Disk {
 }
 
 impl Loader for Disk {
-    fn find(&mut self, from: &str, pattern: &str) -> Result<Vec<String>, String> {
-        self.try_find(from, pattern).map_err(|e| e.to_string())
-    }
-
-    fn read(&mut self, path: &str) -> Result<Vec<u8>, String> {
-        Ok(read_up_to(MAX_FILE_BYTES, Path::new(path))?)
-    }
-
-    fn try_find(&mut self, from: &str, pattern: &str) -> Result<Vec<String>, IncludeError> {
+    fn find(&mut self, from: &str, pattern: &str) -> Result<Vec<String>, IncludeError> {
         let dir = Path::new(from).parent().unwrap_or(Path::new(""));
         let found: Vec<_> = self.glob.expand(dir, pattern)?.into_iter().map(path_to_string).collect();
         self.found.extend(found.iter().cloned());
         Ok(found)
     }
 
-    fn try_read(&mut self, path: &str) -> Result<Vec<u8>, IncludeError> {
+    fn read(&mut self, path: &str) -> Result<Vec<u8>, IncludeError> {
         read_text(MAX_FILE_BYTES, Path::new(path)).map_err(|e| match e.kind() {
             io::ErrorKind::NotFound => IncludeError::Missing(reason(&e)),
             io::ErrorKind::FileTooLarge | io::ErrorKind::OutOfMemory => IncludeError::TooLarge(reason(&e)),

@@ -22,20 +22,12 @@ pub struct RecordingLoader {
 }
 
 impl Loader for RecordingLoader {
-    fn find(&mut self, from: &str, pattern: &str) -> Result<Vec<String>, String> {
+    fn find(&mut self, from: &str, pattern: &str) -> Result<Vec<String>, IncludeError> {
         self.disk.find(from, pattern)
     }
 
-    fn read(&mut self, path: &str) -> Result<Vec<u8>, String> {
-        self.try_read(path).map_err(|e| e.to_string())
-    }
-
-    fn try_find(&mut self, from: &str, pattern: &str) -> Result<Vec<String>, IncludeError> {
-        self.disk.try_find(from, pattern)
-    }
-
-    fn try_read(&mut self, path: &str) -> Result<Vec<u8>, IncludeError> {
-        let bytes = self.disk.try_read(path)?;
+    fn read(&mut self, path: &str) -> Result<Vec<u8>, IncludeError> {
+        let bytes = self.disk.read(path)?;
         self.texts.insert(path.to_owned(), bytes.clone());
         Ok(bytes)
     }

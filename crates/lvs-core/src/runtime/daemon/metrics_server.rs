@@ -64,13 +64,6 @@ impl MetricsServer {
         })
     }
 
-    /// Serves all ready connections. Calls `metrics` if a request is pending and the cache has expired.
-    pub(crate) fn serve(&mut self, now: Time, metrics: impl FnOnce() -> String) {
-        if self.needs_text(now) {
-            self.answer(now, metrics());
-        }
-    }
-
     /// Serves all ready connections. Returns true if a request waits for [`Self::answer`].
     pub(super) fn needs_text(&mut self, now: Time) -> bool {
         self.waiting.extend(self.clients.requests().map(|(number, head, _)| (number, head)));
@@ -223,10 +216,10 @@ mod tests {
         poll.add(&server, 0, Interest::Read).unwrap();
         while !scrape.is_finished() {
             poll.wait(Some(clock::now() + Duration::from_millis(20)), &mut Vec::new()).unwrap();
-            server.serve(Time::ZERO, || {
+            if server.needs_text(Time::ZERO) {
                 rendered += 1;
-                format!("made {rendered}\n")
-            });
+                server.answer(Time::ZERO, format!("made {rendered}\n"));
+            }
         }
         assert_eq!(scrape.join().unwrap(), ["made 1", "made 1"]);
         drop(idle);

@@ -1,7 +1,12 @@
-use super::vrrp::{Packet, dropped_by};
+use super::vrrp::Packet;
 use super::*;
 use crate::addr::{Endpoint, Family};
 use crate::ipvs::table::Protocol;
+
+/// Returns the rule that certainly drops an advertisement, or `None` if the advertisement may pass.
+fn dropped_by(rules: &Rulesets, packet: &Packet<'_>) -> Option<String> {
+    Ruleset::parse(rules).drops(&(*packet).into()).into_iter().next().map(|drop| drop.rule)
+}
 
 const GROUP: [u8; 4] = [224, 0, 0, 18];
 

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 
 use super::fixes::ufw_exception;
-use super::{Inbound, Ruleset, Rulesets, rulesets};
+use super::{Inbound, Ruleset, rulesets};
 use crate::addr::Family;
 use crate::conf::DroppedVrrp;
 use crate::conf::model::{Config, Instance};
@@ -47,21 +47,6 @@ impl<'a> From<Packet<'a>> for Inbound<'a> {
     fn from(packet: Packet<'a>) -> Self {
         Self { destination: packet.group, ..Self::new(packet.interface, packet.family, PROTOCOL_VRRP) }
     }
-}
-
-/// Returns the rule that certainly drops an advertisement, or `None` if the advertisement may pass.
-pub(crate) fn dropped_by(rules: &Rulesets, packet: &Packet<'_>) -> Option<String> {
-    Ruleset::parse(rules).drops(&(*packet).into()).into_iter().next().map(|drop| drop.rule)
-}
-
-/// Returns the kinds of VRRP advertisement (IPv4 or IPv6, multicast or unicast, all without AH) that the firewall drops
-/// on these interfaces. The result is empty if the rules cannot be listed.
-pub(crate) fn dropped_vrrp(interfaces: &BTreeSet<String>) -> Vec<DroppedVrrp> {
-    let kinds = [(Family::Inet, true), (Family::Inet, false), (Family::Inet6, true), (Family::Inet6, false)];
-    let packets = interfaces
-        .iter()
-        .flat_map(|name| kinds.map(|(family, multicast)| Packet::new(name, family, multicast)));
-    find_drops(packets.map(Inbound::from).collect())
 }
 
 /// Returns the advertisements of the configured instances that the firewall drops. Only instances on `interfaces` are

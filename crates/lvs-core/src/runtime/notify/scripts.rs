@@ -69,12 +69,8 @@ impl<K: Ord + Display> NotifyScripts<K> {
     }
 
     /// Queues a script behind the earlier ones for the same `subject` (an instance, sync group or server).
-    pub(crate) fn push(&mut self, subject: K, job: Job, now: Time) {
-        self.push_as(subject, "notify", job, now);
-    }
-
-    /// Like [`NotifyScripts::push`], and reports a failure under the configuration keyword `keyword`.
-    pub fn push_as(&mut self, subject: K, keyword: &'static str, job: Job, now: Time) {
+    /// A failure is reported under the configuration keyword `keyword`.
+    pub fn push(&mut self, subject: K, keyword: &'static str, job: Job, now: Time) {
         let run = Run { subject: subject.to_string(), keyword, script: job.name().to_owned() };
         self.queues.entry(subject).or_default().push((run, job));
         self.start_waiting(now);
@@ -166,11 +162,6 @@ impl<K: Ord + Display> NotifyScripts<K> {
         }
         self.start_waiting(now);
         self.queues.retain(|_, queue| !queue.is_idle());
-    }
-
-    /// Returns true if a script for this subject is waiting or running.
-    pub(crate) fn is_busy(&self, subject: &K) -> bool {
-        self.queues.contains_key(subject)
     }
 
     /// Returns true if no script is waiting or running.

@@ -10,9 +10,6 @@ use crate::sys::netns;
 use crate::sys::process::permission_hint::permission_hint;
 use crate::sys::run_dir;
 
-/// The usual path of [`run_dir::LVS`].
-pub(crate) const RUN_DIR: &str = "/run/lvs";
-
 /// Ownership of the whole IPVS table. It is released on drop or when the process dies.
 #[derive(Debug)]
 pub struct Owner {

@@ -21,7 +21,7 @@ use crate::conf::model::{Command, Global};
 use crate::runtime::scripts::accounts::Accounts;
 use crate::runtime::scripts::script_user::{DEFAULT_USER, RunAs};
 use crate::runtime::scripts::security::{self as script_security, ProgramError, ResolvedProgram};
-use crate::runtime::scripts::shebang::{self, check_interpreter};
+use crate::runtime::scripts::shebang;
 use crate::shell;
 use crate::sys::process::child;
 
@@ -97,7 +97,6 @@ impl ScriptPolicy {
 
         script_security::check_executable(&parts)?;
         run_as.iter().try_for_each(|user| script_security::check_permissions(&parts, user))?;
-        let bad_shebang = check_interpreter(&program).is_err();
         let root = run_as.as_ref().map_or_else(|| geteuid().is_root(), |user| user.uid == 0);
         let writable = script_security::first_writable(&parts).filter(|_| root);
 
@@ -121,7 +120,6 @@ impl ScriptPolicy {
                     program,
                     argv,
                     run_as,
-                    bad_shebang,
                     is_provisional,
                     must_be_secure: root && self.security,
                     ends_with_daemon: false,
@@ -160,7 +158,6 @@ pub struct Job {
     /// `None` to keep the daemon's credentials.
     run_as: Option<RunAs>,
     /// The `#!` line named a missing interpreter or ended in CR when the configuration was loaded.
-    bad_shebang: bool,
     is_provisional: bool,
     /// Root runs the program, and `enable_script_security` is set.
     must_be_secure: bool,
@@ -206,13 +203,6 @@ impl Job {
     /// Returns the program's path as the configuration names it, without the arguments, which may contain secrets.
     pub fn name(&self) -> &str {
         self.argv.first().map_or("", String::as_str)
-    }
-
-    /// Returns true if the script had an unusable `#!` line when it was prepared: a missing interpreter or a CRLF line end.
-    ///
-    /// If the kernel cannot start such a script (`ENOENT`), keepalived 2.2.7 counts the check as passed.
-    pub(crate) fn has_bad_shebang(&self) -> bool {
-        self.bad_shebang
     }
 
     /// Like [`Job::start`], with standard error redirected.
@@ -261,22 +251,6 @@ pub(crate) fn signal(child: &Child, signal: Signal) {
         // The group may be gone already. Its ID is not reused before the child is reaped.
         let _ = killpg(Pid::from_raw(pid), signal);
     }
-}
-
-/// Kills a command and everything that it started.
-pub(crate) fn kill(child: &Child) {
-    signal(child, Signal::SIGKILL);
-}
-
-/// Resolves a user and a group to their IDs. Without a group, the user's primary group is used.
-///
-/// # Errors
-/// There is no such user or group.
-pub(crate) fn owner(
-    user: Option<&str>,
-    group: Option<&str>,
-) -> Result<(Option<u32>, Option<u32>), ScriptError> {
-    Accounts::default().owner(user, group)
 }
 
 #[cfg(test)]

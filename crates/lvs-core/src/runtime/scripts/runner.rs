@@ -49,11 +49,6 @@ pub enum RunResult {
 }
 
 impl RunResult {
-    /// Returns true if the program was not started because it or its interpreter does not exist.
-    pub(crate) fn is_not_found(self) -> bool {
-        self == Self::NotStarted(Errno::ENOENT as i32)
-    }
-
     /// Returns true if the host lacked the memory, descriptors or system call to run the program. Such a failure says
     /// nothing about the program.
     pub fn is_host_failure(self) -> bool {

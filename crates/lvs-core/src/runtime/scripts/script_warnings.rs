@@ -35,12 +35,7 @@ const PROVISIONAL_HELP: &str =
 const MAX_SCRIPT_BYTES: u64 = 256 * 1024;
 
 /// Returns the warnings about scripts that a daemon logs when it loads `config`.
-pub(crate) fn startup_warnings(config: &Config, daemon: Tool) -> Vec<String> {
-    startup_warnings_as(Compatibility::Native, config, daemon)
-}
-
-/// Like [`startup_warnings`], for a daemon that runs with `compatibility`.
-pub fn startup_warnings_as(compatibility: Compatibility, config: &Config, daemon: Tool) -> Vec<String> {
+pub fn startup_warnings(compatibility: Compatibility, config: &Config, daemon: Tool) -> Vec<String> {
     let line = |(place, message): (Place, String), code: &str, help: &str| {
         format!("{}: {message} [{code}]; {help}", config.files.show(place))
     };
@@ -228,7 +223,8 @@ mod tests {
              real_server 10.0.0.1 80 {{\n}}\n}}\n"
         );
         let config = parse("f", text.as_bytes(), &mut NoFiles, &Env::default()).0;
-        let [vrrpd, tcpcheck] = [Tool::Vrrpd, Tool::Tcpcheck].map(|daemon| startup_warnings(&config, daemon));
+        let [vrrpd, tcpcheck] = [Tool::Vrrpd, Tool::Tcpcheck]
+            .map(|daemon| startup_warnings(Compatibility::Native, &config, daemon));
         assert_eq!((vrrpd.len(), tcpcheck.len()), (1, 1), "{vrrpd:?} {tcpcheck:?}");
         assert!(vrrpd[0].starts_with("f:7:"), "{vrrpd:?}");
         assert!(vrrpd[0].contains(&format!("line 2 of {script} stops")), "{vrrpd:?}");
@@ -248,7 +244,7 @@ mod tests {
         let config = parse("f", text.as_bytes(), &mut NoFiles, &Env::default()).0;
         let (found, logged) = (
             findings(&config, Compatibility::Native, |_| text.clone().into_bytes()),
-            startup_warnings(&config, Tool::Vrrpd),
+            startup_warnings(Compatibility::Native, &config, Tool::Vrrpd),
         );
         assert_eq!(found.iter().map(|f| (f.code, f.line())).collect::<Vec<_>>(), [("no-program", 2)]);
         assert!(matches!(&logged[..], [line] if line.contains("/no/such/python")), "{logged:?}");

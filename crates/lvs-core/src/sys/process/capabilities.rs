@@ -37,18 +37,8 @@ const FOR_SUPERVISOR: [Capability; 5] = [
     Capability::CAP_KILL,
 ];
 
-/// Drops the capabilities that no daemon needs, without limiting the programs that the thread starts.
-///
-/// # Errors
-/// The kernel refused the change.
-pub(crate) fn drop_unneeded() -> Result<(), CapsError> {
-    let effective = for_daemon()?;
-    let permitted = effective.iter().copied().chain([FOR_SCRIPTS]).collect();
-    restrict(&effective, regains_on_exec().then_some(&permitted))
-}
-
-/// Like [`drop_unneeded`], for the thread that starts scripts. It keeps its permitted set, because the kernel clears the
-/// parent-death signal of a script that gains capabilities when it is executed.
+/// Drops the capabilities that the thread that starts scripts does not need. It keeps its permitted set, because the kernel
+/// clears the parent-death signal of a script that gains capabilities when it is executed.
 pub(super) fn keep_for_scripts() -> Result<(), CapsError> {
     let kept = KEPT.into_iter().chain([FOR_SCRIPTS]).collect();
     restrict(&kept, None)
@@ -127,9 +117,9 @@ mod tests {
     fn thread_keeps_only_needed_capabilities() {
         std::thread::spawn(|| {
             let before = caps::read(None, CapSet::Permitted).unwrap();
-            drop_unneeded().unwrap();
+            confine().unwrap();
             let after = caps::read(None, CapSet::Permitted).unwrap();
-            let is_needed = |c: &Capability| KEPT.contains(c) || *c == FOR_SCRIPTS;
+            let is_needed = |c: &Capability| KEPT.contains(c) || *c == Capability::CAP_DAC_OVERRIDE;
             assert!(after.iter().all(|c| is_needed(c) && before.contains(c)));
             assert_eq!(after.contains(&Capability::CAP_NET_RAW), before.contains(&Capability::CAP_NET_RAW));
             let effective = caps::read(None, CapSet::Effective).unwrap();

@@ -1,12 +1,11 @@
 //! Starts child processes with a clean signal mask and scheduler, and reports their exit through a descriptor.
 #![allow(unsafe_code)]
 
-use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
 use std::os::unix::net::UnixDatagram;
 use std::os::unix::process::CommandExt;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use nix::errno::Errno;
@@ -17,10 +16,7 @@ use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::{Pid, getppid};
 
-use crate::sys::clock;
-use crate::sys::poll::{Event, Interest, Poll};
 use crate::sys::process::background_task::Background;
-use crate::time::Time;
 
 /// The environment variable in which [`terminate_with_parent`] passes the parent's pid to a daemon.
 pub(super) const SUPERVISOR_PID: &str = "LVS_SUPERVISOR_PID";
@@ -180,69 +176,12 @@ pub fn reset_sigchld() {
     unsafe { libc::signal(libc::SIGCHLD, libc::SIG_DFL) };
 }
 
-/// Runs a command with a time limit and captures its output. `input` must fit into a pipe buffer.
-///
-/// # Errors
-/// The command cannot be started, or it exceeded `limit` and was killed (`TimedOut`).
-pub(crate) fn run(command: &mut Command, input: &[u8], limit: Duration) -> io::Result<Output> {
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-    let captured = collect_output(&mut child, input, clock::now() + limit);
-    if captured.is_err() {
-        // This fails only if the child has already exited.
-        let _ = child.kill();
-    }
-    let status = child.wait()?;
-    let [stdout, stderr] = captured?;
-    Ok(Output { status, stdout, stderr })
-}
-
-/// Writes `input`, then reads standard output and standard error until the child exits.
-fn collect_output(child: &mut Child, input: &[u8], deadline: Time) -> io::Result<[Vec<u8>; 2]> {
-    let (mut poll, ended) = (Poll::new()?, exit_descriptor(child.id())?);
-    if let Some(mut stdin) = child.stdin.take() {
-        // If the child has already exited, its status and output explain why.
-        let _ = stdin.write_all(input);
-    }
-    let mut pipes = [
-        child.stdout.take().map(|pipe| File::from(OwnedFd::from(pipe))),
-        child.stderr.take().map(|pipe| File::from(OwnedFd::from(pipe))),
-    ];
-    for (token, pipe) in (0..).zip(pipes.iter().flatten()) {
-        poll.add(pipe, token, Interest::Read)?;
-    }
-    let (mut captured, mut events, mut chunk) = ([Vec::new(), Vec::new()], Vec::new(), [0; 4096]);
-    while pipes.iter().any(Option::is_some) {
-        wait(&mut poll, deadline, &mut events)?;
-        for at in events.iter().filter_map(|e| usize::try_from(e.token).ok()) {
-            let Some(pipe) = &mut pipes[at] else { continue };
-            match pipe.read(&mut chunk)? {
-                0 => {
-                    // A child that another thread has just forked holds a copy of the pipe until its exec. Merely
-                    // closing it would leave it registered, and its events would be mistaken for the exit.
-                    poll.remove(&*pipe)?;
-                    pipes[at] = None;
-                }
-                n => captured[at].extend_from_slice(&chunk[..n]),
-            }
-        }
-    }
-    poll.add(&ended, 0, Interest::Read)?;
-    events.clear();
-    while events.is_empty() {
-        wait(&mut poll, deadline, &mut events)?;
-    }
-    Ok(captured)
-}
-
-fn wait(poll: &mut Poll, deadline: Time, events: &mut Vec<Event>) -> io::Result<()> {
-    poll.wait(Some(deadline), events)?;
-    // A wait without events may also have been interrupted.
-    if events.is_empty() && clock::now() >= deadline { Err(io::ErrorKind::TimedOut.into()) } else { Ok(()) }
-}
-
 #[cfg(test)]
 mod tests {
+    use std::process::Stdio;
+
     use super::*;
+    use crate::sys::poll::{Interest, Poll};
 
     fn fallback_descriptor(pid: u32) -> io::Result<OwnedFd> {
         wait_on_thread(Pid::from_raw(pid.try_into().unwrap()))
@@ -274,30 +213,6 @@ mod tests {
         let error = fallback_descriptor(parent).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::Unsupported);
         assert!(error.to_string().contains("Linux 5.3"), "{error}");
-    }
-
-    fn shell(text: &str, input: &str, limit: Duration) -> io::Result<Output> {
-        run(Command::new("sh").args(["-c", text]), input.as_bytes(), limit)
-    }
-
-    #[test]
-    fn run_passes_input_and_captures_all_output() {
-        let long = "x".repeat(50_000);
-        let text = "cat; cat /dev/zero | head -c 300000 >&2; exit 3";
-        let output = shell(text, &long, Duration::from_secs(60)).unwrap();
-        assert_eq!((output.stdout, output.stderr.len()), (long.into_bytes(), 300_000));
-        assert_eq!(output.status.code(), Some(3));
-        assert!(run(&mut Command::new("/no/such"), b"", Duration::from_secs(60)).is_err());
-    }
-
-    #[test]
-    fn run_kills_command_after_timeout() {
-        let begin = clock::now();
-        for text in ["exec sleep 1000", "exec sleep 1000 > /dev/null 2>&1"] {
-            let result = shell(text, "", Duration::from_millis(50));
-            assert_eq!(result.err().map(|e| e.kind()), Some(io::ErrorKind::TimedOut), "{text}");
-        }
-        assert!(clock::now() - begin < Duration::from_secs(500));
     }
 
     #[test]

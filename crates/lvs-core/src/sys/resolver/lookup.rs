@@ -15,9 +15,6 @@ use crate::rule;
 /// Serializes service lookups, because the C library returns them in one static buffer.
 static SERVICES: Mutex<()> = Mutex::new(());
 
-/// Does nothing. Kept for compatibility with the first release.
-pub(crate) fn ask_getent() {}
-
 /// The system resolver as a [`rule::Names`]. It caches results, because a restore repeats the same names thousands of
 /// times.
 #[derive(Clone, Copy, Debug, Default)]

@@ -33,14 +33,7 @@ impl DeletionMonitor {
     }
 
     /// Returns true if a route or rule was deleted since the last call, or if notifications were lost.
-    ///
-    /// # Errors
-    /// Reading from the netlink socket fails.
-    pub(crate) fn any(&mut self) -> Result<bool, NetlinkError> {
-        self.read(|_| {})
-    }
-
-    /// Like [`DeletionMonitor::any`], and calls `each` with the destination of every deleted route.
+    /// Calls `each` with the destination of every deleted route.
     ///
     /// # Errors
     /// Reading from the netlink socket fails.

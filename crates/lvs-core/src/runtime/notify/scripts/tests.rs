@@ -53,11 +53,11 @@ fn scripts_of_one_subject_run_in_order() {
     let dir = ScriptDir::new();
     let mut scripts = NotifyScripts::new(32).unwrap();
     for word in ["down", "up", "down", "up"] {
-        scripts.push("web1", dir.job(word), Time::ZERO);
+        scripts.push("web1", "notify", dir.job(word), Time::ZERO);
     }
-    scripts.push("web2", dir.job("other"), Time::ZERO);
+    scripts.push("web2", "notify", dir.job("other"), Time::ZERO);
     until(&mut scripts, |_| dir.lines().len() == 2);
-    assert!(scripts.is_busy(&"web1") && !scripts.is_busy(&"web3") && !scripts.has_started_all());
+    assert!(!scripts.has_started_all());
     dir.open_the_gate();
     until(&mut scripts, NotifyScripts::is_idle);
     let lines: Vec<_> = dir.lines().into_iter().filter(|line| line != "other").collect();
@@ -68,7 +68,7 @@ fn scripts_of_one_subject_run_in_order() {
 fn concurrency_is_limited_and_all_scripts_run() {
     let dir = ScriptDir::new();
     let mut scripts = NotifyScripts::new(4).unwrap();
-    (0..10).for_each(|n| scripts.push(n, dir.job("begun"), Time::ZERO));
+    (0..10).for_each(|n| scripts.push(n, "notify", dir.job("begun"), Time::ZERO));
     until(&mut scripts, |_| dir.lines().len() == 4);
     assert_eq!(scripts.queues.values().filter(|q| q.is_waiting()).count(), 6);
     dir.open_the_gate();
@@ -82,7 +82,7 @@ fn failure_is_recorded_after_the_queue_has_stopped_waiting_for_the_script() {
     let text =
         format!("until test -e {}/gate; do sleep 0.02; done; echo late >&2; exit 4", dir.0.path().display());
     let mut scripts = NotifyScripts::new(4).unwrap();
-    scripts.push_as("VI", "notify_master", job(&["/bin/sh", "-c", &text]), Time::ZERO);
+    scripts.push("VI", "notify_master", job(&["/bin/sh", "-c", &text]), Time::ZERO);
     scripts.process_events(Time::ZERO + SCRIPT_TIMEOUT);
     assert!(scripts.is_idle());
     dir.open_the_gate();
@@ -97,9 +97,9 @@ fn failure_is_recorded_after_the_queue_has_stopped_waiting_for_the_script() {
 fn hung_script_is_overtaken_even_at_the_concurrency_limit() {
     let dir = ScriptDir::new();
     let mut scripts = NotifyScripts::new(1).unwrap();
-    scripts.push("VI_2", dir.job("backup"), Time::ZERO);
-    scripts.push("VI_1", dir.job("other"), Time::ZERO);
-    scripts.push("VI_2", dir.job("master"), Time::ZERO);
+    scripts.push("VI_2", "notify", dir.job("backup"), Time::ZERO);
+    scripts.push("VI_1", "notify", dir.job("other"), Time::ZERO);
+    scripts.push("VI_2", "notify", dir.job("master"), Time::ZERO);
     until(&mut scripts, |_| dir.lines() == ["backup"]);
     assert_eq!(scripts.deadline(), Some(Time::ZERO + MAX_DELAY));
     scripts.process_events(Time::ZERO + MAX_DELAY);

@@ -3,6 +3,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 
 use super::*;
 use crate::conf::At;
+use crate::runtime::scripts::shebang::check_interpreter;
 use crate::sys::poll::{Interest, Poll};
 
 fn command(words: &[&str]) -> Command {
@@ -55,7 +56,7 @@ fn job_can_be_killed_and_its_exit_observed() {
     let fd = child::exit_descriptor(child.id()).unwrap();
     let mut poll = Poll::new().unwrap();
     poll.add(&fd, 5, Interest::Read).unwrap();
-    kill(&child);
+    signal(&child, Signal::SIGKILL);
     let mut events = Vec::new();
     poll.wait(None, &mut events).unwrap();
     assert_eq!(events[0].token, 5);
@@ -172,11 +173,7 @@ fn bad_shebang_is_detected_but_not_rejected() {
     ] {
         fs::write(&path, text).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
-        assert_eq!(
-            current_user_policy().prepare(&c, &mut Accounts::default()).unwrap().0.has_bad_shebang(),
-            cause.is_some(),
-            "{text}"
-        );
+        assert!(current_user_policy().prepare(&c, &mut Accounts::default()).is_ok(), "{text}");
         let error = check_interpreter(&path).map_err(|e| e.to_string()).err();
         assert_eq!(error.is_some(), cause.is_some(), "{text}: {error:?}");
         assert!(
