@@ -33,7 +33,7 @@ pub enum Difference {
     },
     /// This subject differs in something that has no [`Setting`].
     Other(String),
-    /// This daemon is too old to report all of its settings.
+    /// This daemon is of another release, whose digests of settings cannot be compared.
     NotCompared(String),
     /// The connection sync is switched on.
     AddedSync,
