@@ -29,7 +29,7 @@ pub(super) fn compare(a: Node<'_>, b: Node<'_>, found: &mut Problems) {
             (Some(_), None) => "its saved table",
             (None, None) => "its check options and saved table",
         };
-        let cause = format!("the report of {} lacks {parts}, as those of older releases do", node.host);
+        let cause = format!("the report of {} lacks {parts}", node.host);
         found.add(Note, Code::NotChecked, node.host, &cause, "compare them by hand");
     }
 }
