@@ -1,5 +1,7 @@
 //! Shorthands for building, serializing and parsing neli's netlink attributes and messages.
 
+pub(crate) mod in_place;
+
 use std::fmt::Debug;
 use std::io::Cursor;
 

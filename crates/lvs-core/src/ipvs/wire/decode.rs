@@ -1,13 +1,12 @@
 //! Decodes the bodies of IPVS netlink responses, which start with the generic netlink header. Unknown attributes are ignored.
 //! A message without its identifying attributes decodes to `None`.
 
+use std::ffi::CStr;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use neli::Header;
-use neli::attr::Attribute;
 use neli::genl::Genlmsghdr;
 
-use super::in_place;
 use crate::addr::{Endpoint, Family};
 use crate::ipvs::plan::{Daemon, DaemonRole, Timeouts};
 use crate::ipvs::table::{
@@ -17,19 +16,22 @@ use crate::ipvs::wire::uapi::{
     self, Command, CommandAttr, DaemonAttr, DestAttr, InfoAttr, ServiceAttr, stats,
 };
 use crate::ipvs::{Info, ServerState, ServiceState, Stats};
-use crate::nlattr::{parse, payload, text};
+use crate::nlattr::{in_place, parse, payload, text};
 
 type Response<T = CommandAttr> = Genlmsghdr<Command, T>;
 
+/// Returns the attributes that a response has inside its attribute `kind`.
+fn nested(body: &[u8], kind: CommandAttr) -> Option<&[u8]> {
+    in_place::find(body.get(<Response>::header_size()..)?, kind)
+}
+
 /// Decodes a service from a GET_SERVICE response.
 pub fn service(body: &[u8]) -> Option<ServiceState> {
-    let response: Response = parse(body)?;
-    let outer = response.attrs().get_attr_handle();
-    let attrs = outer.get_nested_attributes(CommandAttr::Service).ok()?;
-    let number = |kind| attrs.get_attribute(kind)?.get_payload_as::<u32>().ok();
-    let short = |kind| attrs.get_attr_payload_as::<u16>(kind).ok();
-    let bytes = |kind| attrs.get_attribute(kind).map(payload);
-    let name = |kind| attrs.get_attribute(kind).and_then(text);
+    let attrs = nested(body, CommandAttr::Service)?;
+    let bytes = |kind: ServiceAttr| in_place::find(attrs, kind);
+    let number = |kind| bytes(kind)?.first_chunk().copied().map(u32::from_ne_bytes);
+    let short = |kind| bytes(kind)?.first_chunk().copied().map(u16::from_ne_bytes);
+    let name = |kind| CStr::from_bytes_until_nul(bytes(kind)?).ok()?.to_str().ok();
 
     let family = Family::from_number(short(ServiceAttr::Af)?)?;
     let key = match number(ServiceAttr::Fwmark) {
@@ -61,9 +63,7 @@ pub fn service(body: &[u8]) -> Option<ServiceState> {
 /// Decodes a real server from a GET_DEST response. `family` is the service's family, used if the kernel omits the
 /// server's.
 pub fn server(body: &[u8], family: Family) -> Option<ServerState> {
-    let mut attrs = in_place::attrs::<CommandAttr>(body.get(<Response>::header_size()..)?);
-    let (_, dest) = attrs.find(|(kind, _)| *kind == CommandAttr::Dest)?;
-    let raw = RawServer::read(dest);
+    let raw = RawServer::read(nested(body, CommandAttr::Dest)?);
     let family = raw.family.map_or(Some(family), Family::from_number)?;
     let endpoint = Endpoint { addr: address(family, raw.addr?)?, port: raw.port? };
     let server = Server {

@@ -5,11 +5,11 @@ use std::net::IpAddr;
 use neli::genl::{GenlmsghdrBuilder, Nlattr};
 use neli::types::Buffer;
 
-use super::in_place::{nest, put};
 use crate::addr::{Endpoint, Family};
 use crate::ipvs::plan::{Daemon, DaemonRole, Op, Timeouts};
 use crate::ipvs::table::{Forward, Server, Service, ServiceKey, Tunnel, TunnelChecksum};
 use crate::ipvs::wire::uapi::{self, Command, CommandAttr, DaemonAttr, DestAttr, ServiceAttr};
+use crate::nlattr::in_place::{nest, put};
 use crate::nlattr::{attr, built, nested, serialize};
 
 /// The size of a request for a real server that uses a tunnel.
@@ -18,8 +18,8 @@ const MAX_SERVER_MESSAGE_BYTES: usize = 148;
 /// Encodes the request for an operation.
 pub fn op(op: &Op) -> Vec<u8> {
     match op {
-        Op::AddService(key, settings) => message(Command::NewService, [service(key, Some(settings))]),
-        Op::EditService(key, settings) => message(Command::SetService, [service(key, Some(settings))]),
+        Op::AddService(key, settings) => message(Command::NewService, [service(key, settings)]),
+        Op::EditService(key, settings) => message(Command::SetService, [service(key, settings)]),
         Op::DelService(key) => request(Command::DelService, Some(key)),
         Op::AddServer(key, endpoint, server) => server_message(Command::NewDest, key, endpoint, Some(server)),
         Op::EditServer(key, endpoint, server) => {
@@ -39,7 +39,16 @@ pub fn op(op: &Op) -> Vec<u8> {
 
 /// Encodes a request that has no argument other than an optional service.
 pub(crate) fn request(command: Command, key: Option<&ServiceKey>) -> Vec<u8> {
-    message(command, key.map(|key| service(key, None)))
+    key.map_or_else(|| message(command, []), |key| key_message(command, key))
+}
+
+/// Starts a request with the attributes that identify a service.
+fn key_message(command: Command, key: &ServiceKey) -> Vec<u8> {
+    let mut buf = Vec::with_capacity(MAX_SERVER_MESSAGE_BYTES);
+    // The generic netlink header.
+    buf.extend_from_slice(&[command.into(), uapi::VERSION, 0, 0]);
+    nest(&mut buf, CommandAttr::Service, |buf| key_attrs(key, |kind, payload| put(buf, kind, payload)));
+    buf
 }
 
 fn message(command: Command, attrs: impl IntoIterator<Item = Nlattr<CommandAttr, Buffer>>) -> Vec<u8> {
@@ -72,21 +81,19 @@ fn padded_address(addr: IpAddr) -> [u8; 16] {
     }
 }
 
-fn service(key: &ServiceKey, settings: Option<&Service>) -> Nlattr<CommandAttr, Buffer> {
+fn service(key: &ServiceKey, service: &Service) -> Nlattr<CommandAttr, Buffer> {
     let mut attrs = Vec::new();
     key_attrs(key, |kind, payload| attrs.push(attr(kind, payload)));
-    if let Some(service) = settings {
-        attrs.push(attr(ServiceAttr::SchedName, service.scheduler.as_str()));
-        attrs.extend(service.engine.as_deref().map(|engine| attr(ServiceAttr::PeName, engine)));
-        let persistent = if service.persistence.is_some() { uapi::F_PERSISTENT } else { 0 };
-        // The mask covers all flags, so an edit clears those that it does not set.
-        attrs.push(attr(ServiceAttr::Flags, vec![service.flags.0 | persistent, u32::MAX]));
-        attrs.push(attr(ServiceAttr::Timeout, service.persistence.unwrap_or(0)));
-        attrs.push(match key.family() {
-            Family::Inet => attr(ServiceAttr::Netmask, service.netmask.to_be()),
-            Family::Inet6 => attr(ServiceAttr::Netmask, service.netmask),
-        });
-    }
+    attrs.push(attr(ServiceAttr::SchedName, service.scheduler.as_str()));
+    attrs.extend(service.engine.as_deref().map(|engine| attr(ServiceAttr::PeName, engine)));
+    let persistent = if service.persistence.is_some() { uapi::F_PERSISTENT } else { 0 };
+    // The mask covers all flags, so an edit clears those that it does not set.
+    attrs.push(attr(ServiceAttr::Flags, vec![service.flags.0 | persistent, u32::MAX]));
+    attrs.push(attr(ServiceAttr::Timeout, service.persistence.unwrap_or(0)));
+    attrs.push(match key.family() {
+        Family::Inet => attr(ServiceAttr::Netmask, service.netmask.to_be()),
+        Family::Inet6 => attr(ServiceAttr::Netmask, service.netmask),
+    });
     nested(CommandAttr::Service, attrs)
 }
 
@@ -96,10 +103,7 @@ fn server_message(
     endpoint: &Endpoint,
     server: Option<&Server>,
 ) -> Vec<u8> {
-    let mut buf = Vec::with_capacity(MAX_SERVER_MESSAGE_BYTES);
-    // The generic netlink header.
-    buf.extend_from_slice(&[command.into(), uapi::VERSION, 0, 0]);
-    nest(&mut buf, CommandAttr::Service, |buf| key_attrs(key, |kind, payload| put(buf, kind, payload)));
+    let mut buf = key_message(command, key);
     nest(&mut buf, CommandAttr::Dest, |buf| {
         put(buf, DestAttr::AddrFamily, &Family::of(endpoint.addr).number().to_ne_bytes());
         put(buf, DestAttr::Addr, &padded_address(endpoint.addr));

@@ -2,7 +2,6 @@
 
 pub mod decode;
 pub mod encode;
-mod in_place;
 pub mod uapi;
 
 #[cfg(test)]

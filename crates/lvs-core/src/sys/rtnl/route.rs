@@ -2,14 +2,14 @@
 
 use std::net::IpAddr;
 
-use neli::attr::Attribute;
+use neli::Header;
 use neli::consts::rtnl::{RtScope, RtTable, Rta, Rtn, Rtprot};
-use neli::rtnl::{Rtattr, Rtmsg, RtmsgBuilder};
-use neli::types::{Buffer, RtBuffer};
+use neli::rtnl::{Rtmsg, RtmsgBuilder};
+use neli::types::RtBuffer;
 
 use super::header;
 use crate::addr::{Family, Prefix};
-use crate::nlattr::{parse, payload, rtattr};
+use crate::nlattr::{in_place, parse, rtattr};
 use crate::sys::rtnl::address::{ip, octets};
 
 /// Returns a header for `family` in which all other fields are zero.
@@ -166,10 +166,8 @@ impl Route {
 
     /// Parses the body of RTM_NEWROUTE or RTM_DELROUTE. Returns `None` for other families.
     pub(super) fn decode(body: &[u8]) -> Option<Self> {
-        Self::from_message(&parse(body)?)
-    }
-
-    fn from_message(message: &Rtmsg) -> Option<Self> {
+        let (fixed, attrs) = body.split_at_checked(Rtmsg::header_size())?;
+        let message: Rtmsg = parse(fixed)?;
         let any = match header::decode_family(*message.rtm_family())? {
             Family::Inet => IpAddr::from([0; 4]),
             Family::Inet6 => IpAddr::from([0; 16]),
@@ -185,30 +183,28 @@ impl Route {
             source: None,
             metric: None,
         };
-        message.rtattrs().iter().for_each(|a| it.take(a));
+        in_place::attrs(attrs).for_each(|(kind, payload)| it.take(kind, payload));
         Some(it)
     }
 
     /// Parses a route, and returns one copy for each next hop of a multipath route (RTA_MULTIPATH).
     pub(super) fn decode_each(body: &[u8]) -> Vec<Self> {
-        let Some(message) = parse::<Rtmsg>(body) else { return Vec::new() };
-        let Some(route) = Self::from_message(&message) else { return Vec::new() };
-        match message.rtattrs().get_attr_handle().get_attribute(Rta::Multipath) {
-            Some(hops) => {
-                Hops(payload(hops)).map(|(link, gateway)| Self { link, gateway, ..route.clone() }).collect()
-            }
+        let Some(route) = Self::decode(body) else { return Vec::new() };
+        match in_place::find(&body[Rtmsg::header_size()..], Rta::Multipath) {
+            Some(hops) => Hops(hops).map(|(link, gateway)| Self { link, gateway, ..route.clone() }).collect(),
             None => vec![route],
         }
     }
 
-    fn take(&mut self, a: &Rtattr<Rta, Buffer>) {
-        match a.rta_type() {
-            Rta::Dst => self.to.addr = ip(payload(a)).unwrap_or(self.to.addr),
-            Rta::Table => self.table = a.get_payload_as().unwrap_or(self.table),
-            Rta::Oif => self.link = a.get_payload_as().ok(),
-            Rta::Gateway => self.gateway = ip(payload(a)),
-            Rta::Prefsrc => self.source = ip(payload(a)),
-            Rta::Priority => self.metric = a.get_payload_as().ok(),
+    fn take(&mut self, kind: Rta, payload: &[u8]) {
+        let number = || payload.first_chunk().copied().map(u32::from_ne_bytes);
+        match kind {
+            Rta::Dst => self.to.addr = ip(payload).unwrap_or(self.to.addr),
+            Rta::Table => self.table = number().unwrap_or(self.table),
+            Rta::Oif => self.link = number(),
+            Rta::Gateway => self.gateway = ip(payload),
+            Rta::Prefsrc => self.source = ip(payload),
+            Rta::Priority => self.metric = number(),
             _ => {}
         }
     }
@@ -225,9 +221,9 @@ impl Iterator for Hops<'_> {
         const HEADER: usize = 8;
         let [l0, l1, _, _, i0, i1, i2, i3] = *self.0.first_chunk()?;
         let len = usize::from(u16::from_ne_bytes([l0, l1]));
-        let attrs: RtBuffer<Rta, Buffer> = parse(self.0.get(HEADER..len)?)?;
+        let attrs = self.0.get(HEADER..len)?;
         self.0 = self.0.get(len.next_multiple_of(4)..).unwrap_or(&[]);
-        let gateway = attrs.get_attr_handle().get_attribute(Rta::Gateway).map(payload).and_then(ip);
+        let gateway = in_place::find(attrs, Rta::Gateway).and_then(ip);
         Some((Some(u32::from_ne_bytes([i0, i1, i2, i3])), gateway))
     }
 }
