@@ -111,9 +111,6 @@ fn describe_difference(difference: &Difference) -> (Kind, String) {
         }
         Difference::Option { name, old, new, .. } => format!("{name} {old} to {new}"),
         Difference::Other(subject) => format!("other settings of {subject}"),
-        Difference::NotCompared(daemon) => {
-            format!("other settings of {daemon}, if any: the running one is of another release")
-        }
         Difference::MovedVip { vip, from, to } => format!("VIP {vip}: instance {from} to {to}"),
         Difference::LosesMaster { instance, .. } => {
             format!("instance {instance}: the advertisements that it accepts")

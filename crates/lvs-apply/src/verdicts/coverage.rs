@@ -79,7 +79,7 @@ impl Coverage {
                 | Setting::Priority
                 | Setting::TrackedScripts => self.leave_untested(&format!("the new {setting} of {subject}")),
             },
-            Difference::Other(subject) | Difference::NotCompared(subject) => {
+            Difference::Other(subject) => {
                 self.leave_untested(&format!("other settings of {subject}"));
             }
             Difference::Option { name, .. } => self.leave_untested(&format!("the change of {name}")),

@@ -37,7 +37,7 @@ pub struct Invocation {
     /// The options that are in effect, if the daemon follows the options file.
     pub(super) options: Option<RunningOptions>,
     config: Option<LoadedConfig>,
-    settings: Option<Settings>,
+    settings: Settings,
 }
 
 impl Invocation {
@@ -55,13 +55,26 @@ impl Invocation {
             arguments: arguments.map(|word| word.to_string_lossy().into_owned()).collect(),
             options: options.cloned(),
             config: config.cloned(),
-            settings: Some(settings),
+            settings,
         }
     }
 
-    /// Returns the daemon's settings, unless it is of another release, whose digests may differ from ours.
-    pub fn settings(&self) -> Option<&Settings> {
-        self.settings.as_ref().filter(|_| self.version == VERSION)
+    /// Returns the daemon's settings.
+    pub fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    /// Rejects a daemon of another release. Its digests of settings differ from ours, so a plan would miss harmful changes.
+    fn require_this_release(self, daemon: Daemon) -> Result<Self, QueryError> {
+        if self.version == VERSION {
+            return Ok(self);
+        }
+        let name = daemon.name();
+        Err(QueryError::OtherRelease {
+            name,
+            version: self.version,
+            restart: Deployment::detect().restart(name),
+        })
     }
 
     /// Returns the keepalived.conf or rules file that a reload reads.
@@ -103,18 +116,29 @@ impl Invocation {
 pub enum Presence {
     /// It does not run.
     Stopped,
-    /// It runs, but is of a release whose state this one cannot compare with the files.
-    OtherRelease,
     /// It runs.
     Running(Box<Invocation>),
 }
 
-/// A daemon runs, but has not described itself.
+/// A daemon runs, but has not described itself in a form that this release can use.
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {
     /// The user is not root.
     #[error("only root may query the configuration of the running daemons\nhelp: {hint}", hint = permission_hint())]
     NotRoot,
+    /// The daemon has not been restarted since an upgrade.
+    #[error(
+        "the running {name} is version {version}, so version {VERSION} cannot test a change for it\n\
+         help: correct any error that '{name} check' reports, and then restart it: {restart}"
+    )]
+    OtherRelease {
+        /// The daemon's name.
+        name: &'static str,
+        /// The daemon's version.
+        version: String,
+        /// The command that restarts it. Without a unit, this is an instruction in words.
+        restart: String,
+    },
     /// The request to tcpcheck has failed.
     #[error(transparent)]
     Tcpcheck(#[from] tcpcheck::ClientError),
@@ -133,20 +157,27 @@ impl Presence {
     /// Asks the daemon.
     ///
     /// # Errors
-    /// The daemon runs, but does not respond to this user.
+    /// The daemon runs, but does not respond to this user, or is of another release.
     pub fn query(daemon: Daemon) -> Result<Self, QueryError> {
-        let presence = match daemon {
-            Daemon::Vrrpd => Self::of_vrrpd(),
-            Daemon::Tcpcheck => Self::of_tcpcheck(),
+        let response = match daemon {
+            Daemon::Vrrpd => ask_vrrpd(),
+            Daemon::Tcpcheck => {
+                tcpcheck::Client::ask_first(&Request::Invocation, TIMEOUT).map_err(Into::into)
+            }
         };
-        presence.map_err(|e| if nix::unistd::geteuid().is_root() { e } else { QueryError::NotRoot })
+        let invocation =
+            response.map_err(|e| if nix::unistd::geteuid().is_root() { e } else { QueryError::NotRoot })?;
+        Ok(match invocation {
+            Some(invocation) => Self::Running(invocation.require_this_release(daemon)?.into()),
+            None => Self::Stopped,
+        })
     }
 
     /// Returns the invocation of a daemon that runs.
     pub fn invocation(&self) -> Option<&Invocation> {
         match self {
             Self::Running(invocation) => Some(invocation),
-            Self::Stopped | Self::OtherRelease => None,
+            Self::Stopped => None,
         }
     }
 
@@ -168,28 +199,19 @@ impl Presence {
             Compatibility::Native
         }
     }
+}
 
-    fn of_vrrpd() -> Result<Self, QueryError> {
-        let socket = run_dir::socket(run_dir::shared(), &vrrpd_socket_name())?;
-        match control_protocol::send(&socket, &Command::Invocation) {
-            Ok(Response::Done(json)) => {
-                Ok(Self::Running(serde_json::from_str(&json).map_err(control_protocol::ClientError::from)?))
-            }
-            Ok(Response::Refused(why)) => Err(QueryError::Refused(why)),
-            Ok(Response::Status(_)) => Err(QueryError::Refused("invalid response from vrrpd".to_owned())),
-            Err(control_protocol::ClientError::NotRunning(_)) => Ok(Self::Stopped),
-            Err(e) => Err(e.into()),
+/// Returns `None` if vrrpd is not running.
+fn ask_vrrpd() -> Result<Option<Invocation>, QueryError> {
+    let socket = run_dir::socket(run_dir::shared(), &vrrpd_socket_name())?;
+    match control_protocol::send(&socket, &Command::Invocation) {
+        Ok(Response::Done(json)) => {
+            Ok(Some(serde_json::from_str(&json).map_err(control_protocol::ClientError::from)?))
         }
-    }
-
-    fn of_tcpcheck() -> Result<Self, QueryError> {
-        match tcpcheck::Client::ask_first::<Invocation>(&Request::Invocation, TIMEOUT) {
-            Ok(None) => Ok(Self::Stopped),
-            Ok(Some(invocation)) if invocation.settings().is_some() => Ok(Self::Running(invocation.into())),
-            // The digests of its checks may differ from ours.
-            Ok(Some(_)) => Ok(Self::OtherRelease),
-            Err(e) => Err(e.into()),
-        }
+        Ok(Response::Refused(why)) => Err(QueryError::Refused(why)),
+        Ok(Response::Status(_)) => Err(QueryError::Refused("invalid response from vrrpd".to_owned())),
+        Err(control_protocol::ClientError::NotRunning(_)) => Ok(None),
+        Err(e) => Err(e.into()),
     }
 }
 
@@ -207,4 +229,21 @@ pub fn is_reset_after_running() -> bool {
 /// Returns the `--socket` of this host's vrrpd.
 pub fn vrrpd_socket_name() -> String {
     value(Daemon::Vrrpd, "--socket").unwrap_or_else(|| control_protocol::NAME.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_daemon_of_this_release_can_be_planned_for() {
+        let own = Invocation::of_this_process(Daemon::Tcpcheck, None, None, Settings::default());
+        assert!(own.require_this_release(Daemon::Tcpcheck).is_ok());
+
+        let recorded = include_str!("../../tests/released/v0_9_0/tcpcheck-invocation.json");
+        let released: Invocation = serde_json::from_str(recorded).unwrap();
+        let message = released.require_this_release(Daemon::Tcpcheck).unwrap_err().to_string();
+        assert!(message.starts_with("the running tcpcheck is version 0.9.0,"), "{message}");
+        assert!(message.contains("restart it: "), "{message}");
+    }
 }

@@ -60,10 +60,6 @@ impl<T: DaemonOptions> PlannedOptions<T> {
         let name = T::DAEMON.name();
         Ok(Some(match presence {
             Presence::Running(invocation) => Self::of_running(invocation, &variable)?,
-            Presence::OtherRelease => {
-                let reason = format!("the running {name} is of another release");
-                Self::of_next_start(&variable, restart(T::DAEMON, reason))?
-            }
             Presence::Stopped => match supervised_sibling(T::DAEMON)? {
                 // The reload of the `keepalived` command starts this daemon if the file needs it.
                 Some(sibling) => Self::validate(&variable, &shared_options(T::DAEMON, &sibling), None)?,

@@ -33,8 +33,6 @@ pub enum Difference {
     },
     /// This subject differs in something that has no [`Setting`].
     Other(String),
-    /// This daemon is of another release, whose digests of settings cannot be compared.
-    NotCompared(String),
     /// The connection sync is switched on.
     AddedSync,
     /// The connection sync is switched off.

@@ -62,7 +62,7 @@ fn plan() -> anyhow::Result<Plan<Service>> {
         plan.has_changed |= args.rules.is_none() && invocation.has_config_changed(Daemon::Tcpcheck);
     }
     let invalid = |why: anyhow::Error| UsageError(format!("{why:#}"));
-    let loaded = presence.invocation().and_then(Invocation::settings);
+    let loaded = presence.invocation().map(Invocation::settings);
     let config = load(&args, loaded, &mut plan).map_err(invalid)?;
     if matches!(presence, Presence::Stopped) && args.rules.is_none() && config.virtual_servers.is_empty() {
         return Ok(Plan::default());

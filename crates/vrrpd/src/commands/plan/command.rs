@@ -88,22 +88,20 @@ fn plan() -> Result<Plan<Vip>> {
     if args.config_path().is_some() {
         plan.warnings.extend(vip_subnets::warnings(&config.instances, &host));
     }
-    let loaded = presence.invocation().and_then(Invocation::settings);
+    let loaded = presence.invocation().map(Invocation::settings);
     plan.has_changed |= loaded.is_some_and(|loaded| have_secrets_changed(&config, loaded));
     if !plan.has_changed {
         return Ok(plan);
     }
 
     plan.settling_time = differences::settling_time(&config);
-    if is_running {
+    if let Some(loaded) = loaded {
         plan.differences = differences::list(&routers, loaded, &config);
         // The values stay unnamed, because one may be a password.
         let have_other_changes = other_changes.is_none_or(|options| !options.is_empty());
         plan.differences.extend(have_other_changes.then(|| Difference::Other("vrrpd".to_owned())));
         plan.differences.dedup();
         plan.changed_trackers = differences::changed_trackers(loaded, &config);
-    }
-    if let Some(loaded) = loaded {
         plan.unusable_scripts = unusable_scripts(&config, loaded);
         plan.new_warnings = loaded.findings.new_codes(&warnings);
         if let Some(path) = args.config_path().filter(|_| args.braces.compatibility().tolerates_errors()) {

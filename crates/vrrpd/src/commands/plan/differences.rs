@@ -15,8 +15,8 @@ use crate::protocol::params::OWNER;
 /// The running instance of each VIP.
 type Owners<'a> = BTreeMap<IpAddr, &'a Router>;
 
-/// Returns the differences. `loaded` is `None` for a daemon of another release, of which only the status is known.
-pub(super) fn list(routers: &[Router], loaded: Option<&Settings>, config: &DaemonConfig) -> Vec<Difference> {
+/// Returns the differences between the running instances with their `loaded` settings, and `config`.
+pub(super) fn list(routers: &[Router], loaded: &Settings, config: &DaemonConfig) -> Vec<Difference> {
     let planned = summarize(config);
     let mut owners = Owners::new();
     for router in routers {
@@ -33,10 +33,7 @@ pub(super) fn list(routers: &[Router], loaded: Option<&Settings>, config: &Daemo
         differences.extend(moved_vips(router, spec, &owners));
     }
     differences.extend(taken_sources(routers, &config.instances, &owners));
-    match loaded {
-        Some(loaded) => differences.extend(of_daemon(&loaded.global, &planned.global)),
-        None => differences.push(Difference::NotCompared("vrrpd".to_owned())),
-    }
+    differences.extend(of_daemon(&loaded.global, &planned.global));
     differences
 }
 
@@ -51,11 +48,9 @@ fn of_daemon(old: &Section, new: &Section) -> Vec<Difference> {
 }
 
 /// Returns the instances whose trackers or interfaces are not known to be unchanged.
-pub(super) fn changed_trackers(loaded: Option<&Settings>, config: &DaemonConfig) -> BTreeSet<String> {
+pub(super) fn changed_trackers(loaded: &Settings, config: &DaemonConfig) -> BTreeSet<String> {
     let mut planned = summarize(config).trackers;
-    if let Some(loaded) = loaded {
-        planned.retain(|instance, digest| loaded.trackers.get(instance) != Some(digest));
-    }
+    planned.retain(|instance, digest| loaded.trackers.get(instance) != Some(digest));
     planned.into_keys().collect()
 }
 
@@ -89,21 +84,14 @@ fn match_instances<'a>(
     (matched, unmatched.into_values().collect())
 }
 
-fn of_instance(
-    router: &Router,
-    loaded: Option<&Settings>,
-    spec: &Spec,
-    planned: &Settings,
-) -> Vec<Difference> {
+fn of_instance(router: &Router, loaded: &Settings, spec: &Spec, planned: &Settings) -> Vec<Difference> {
     let (subject, new) = (format!("instance {}", spec.name), &planned.sections[&spec.name]);
-    let mut differences = match loaded.and_then(|loaded| loaded.sections.get(&router.name)) {
-        Some(old) => old.compare(new, &subject),
-        None => Section { named: settings_in_status(router), ..new.clone() }.compare(new, &subject),
-    };
+    let loaded_section = loaded.sections.get(&router.name);
+    let mut differences = loaded_section.map_or_else(Vec::new, |old| old.compare(new, &subject));
     differences.extend(changed_devices(router, spec));
     let Some(master) = other_master(router) else { return differences };
     let mut cause = address_mismatch(router, spec, master);
-    if let Some(old) = loaded.and_then(|loaded| loaded.advert_rules.get(&router.name)) {
+    if let Some(old) = loaded.advert_rules.get(&router.name) {
         cause = cause.or(rule_mismatch(old, &planned.advert_rules[&spec.name]));
     }
     if let Some(cause) = cause {
@@ -143,15 +131,6 @@ fn changed_devices(router: &Router, spec: &Spec) -> Vec<Difference> {
         }
     }
     changed
-}
-
-fn settings_in_status(router: &Router) -> BTreeMap<Setting, String> {
-    BTreeMap::from([
-        (Setting::Name, router.name.clone()),
-        (Setting::Vrid, router.vrid.to_string()),
-        (Setting::Interface, router.interface.clone()),
-        (Setting::Priority, router.base_priority.to_string()),
-    ])
 }
 
 /// Returns the setting because of which the master and the planned instance would not reach each other.
