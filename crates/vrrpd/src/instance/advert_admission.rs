@@ -57,7 +57,7 @@ pub struct Validated<'a> {
     advert: Advert,
     header: IpHeader,
     packet: Packet<Addresses<'a>>,
-    ah: Option<u32>,
+    ah_sequence: Option<u32>,
     signature: Verified,
     old_checksum: bool,
     addresses_match: bool,
@@ -85,7 +85,7 @@ impl Instance {
     pub fn validate<'a>(&self, incoming: &Incoming<'a>, now: Time) -> Result<Validated<'a>, Reject> {
         let Incoming { header, message, ah_packet, is_captured } = *incoming;
         let filter = &self.spec.advert_filter;
-        let ah = self
+        let ah_sequence = self
             .spec
             .ah_key
             .as_ref()
@@ -110,7 +110,7 @@ impl Instance {
             advert,
             header,
             packet,
-            ah,
+            ah_sequence,
             signature,
             old_checksum: parsed.is_err(),
             addresses_match,
@@ -119,8 +119,9 @@ impl Instance {
 
     /// Updates the counters and the knowledge about the sender, and logs differences in its configuration.
     pub fn accept(&mut self, validated: &Validated<'_>, now: Time) {
-        let Validated { advert, header, packet, ah, signature, old_checksum, addresses_match } = *validated;
-        self.ah_sequence = ah.unwrap_or(self.ah_sequence);
+        let Validated { advert, header, packet, ah_sequence, signature, old_checksum, addresses_match } =
+            *validated;
+        self.ah_sequence = ah_sequence.unwrap_or(self.ah_sequence);
         if let Some(offset_secs) = self.auth.accept(signature) {
             log_messages::clock_skew(self, header, offset_secs, now);
         }
