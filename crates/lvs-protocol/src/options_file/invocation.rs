@@ -69,11 +69,10 @@ impl Invocation {
         if self.version == VERSION {
             return Ok(self);
         }
-        let name = daemon.name();
         Err(QueryError::OtherRelease {
-            name,
+            name: daemon.name(),
             version: self.version,
-            restart: Deployment::detect().restart(name),
+            deployment: Deployment::detect(),
         })
     }
 
@@ -126,18 +125,25 @@ pub enum QueryError {
     /// The user is not root.
     #[error("only root may query the configuration of the running daemons\nhelp: {hint}", hint = permission_hint())]
     NotRoot,
-    /// The daemon has not been restarted since an upgrade.
+    /// The daemon has not been restarted since an upgrade. The hint follows "Upgrade" in doc/install.md.
     #[error(
         "the running {name} is version {version}, so version {VERSION} cannot test a change for it\n\
-         help: correct any error that '{name} check' reports, and then restart it: {restart}"
+         help: finish the upgrade first, on the backup and then on the master:\n  \
+         1. undo any edit that is not applied yet, because a restart would load it untested\n  \
+         2. correct by hand any error that 'tcpcheck check' or 'vrrpd check' reports\n  \
+         3. if there is another director, run: vrrpd release --require-successor\n  \
+         4. {restart}\n  \
+         5. when 'tcpcheck status' has a result for each real server, run: vrrpd resume\n  \
+         6. repeat your edit and this command",
+        restart = deployment.restart_all()
     )]
     OtherRelease {
         /// The daemon's name.
         name: &'static str,
         /// The daemon's version.
         version: String,
-        /// The command that restarts it. Without a unit, this is an instruction in words.
-        restart: String,
+        /// How this host runs the daemons.
+        deployment: Deployment,
     },
     /// The request to tcpcheck has failed.
     #[error(transparent)]
@@ -244,6 +250,31 @@ mod tests {
         let released: Invocation = serde_json::from_str(recorded).unwrap();
         let message = released.require_this_release(Daemon::Tcpcheck).unwrap_err().to_string();
         assert!(message.starts_with("the running tcpcheck is version 0.9.0,"), "{message}");
-        assert!(message.contains("restart it: "), "{message}");
+    }
+
+    #[test]
+    fn upgrade_hint_undoes_edits_and_releases_the_vips_before_the_restart() {
+        for (deployment, restart) in [
+            (Deployment::SeparateUnits, "run: systemctl try-restart tcpcheck vrrpd"),
+            (Deployment::KeepalivedUnit { running: true }, "run: systemctl restart keepalived"),
+            (
+                Deployment::KeepalivedCommand { running: true },
+                "stop keepalived with SIGTERM, and start it again",
+            ),
+            (Deployment::SeparateCommands, "restart tcpcheck and then vrrpd, stopping each with SIGTERM"),
+        ] {
+            let error = QueryError::OtherRelease { name: "vrrpd", version: "0.9.0".to_owned(), deployment };
+            let expected = format!(
+                "the running vrrpd is version 0.9.0, so version {VERSION} cannot test a change for it
+help: finish the upgrade first, on the backup and then on the master:
+  1. undo any edit that is not applied yet, because a restart would load it untested
+  2. correct by hand any error that 'tcpcheck check' or 'vrrpd check' reports
+  3. if there is another director, run: vrrpd release --require-successor
+  4. {restart}
+  5. when 'tcpcheck status' has a result for each real server, run: vrrpd resume
+  6. repeat your edit and this command"
+            );
+            assert_eq!(error.to_string(), expected);
+        }
     }
 }

@@ -128,6 +128,16 @@ impl Deployment {
         }
     }
 
+    /// Returns the instruction for an orderly restart of the running daemons, in which tcpcheck starts first.
+    pub fn restart_all(self) -> &'static str {
+        match self {
+            Self::SeparateUnits => "run: systemctl try-restart tcpcheck vrrpd",
+            Self::KeepalivedUnit { .. } => "run: systemctl restart keepalived",
+            Self::KeepalivedCommand { .. } => "stop keepalived with SIGTERM, and start it again",
+            Self::SeparateCommands => "restart tcpcheck and then vrrpd, stopping each with SIGTERM",
+        }
+    }
+
     /// Returns the command that makes `daemon` reload its configuration.
     pub fn reload(self, daemon: &str) -> String {
         match (self.unit(daemon), self) {
