@@ -136,6 +136,11 @@ impl<L: Listener> Clients<L> {
         }
     }
 
+    /// Gives up a client that waits for its response, and returns its connection.
+    pub(super) fn detach(&mut self, number: u64) -> Option<L::Stream> {
+        self.all.remove(&number).map(|client| client.stream)
+    }
+
     /// Closes a connection whose response is complete or cannot be sent.
     fn finish(&mut self, number: u64) {
         let Some(client) = self.all.get_mut(&number) else { return };

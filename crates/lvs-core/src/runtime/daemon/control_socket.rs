@@ -3,7 +3,7 @@
 //! The server never blocks. The daemon polls the descriptor of the [`LineServer`] and may respond immediately or later.
 
 use std::fs;
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -73,6 +73,11 @@ impl LineServer {
     /// Sends a response. Does nothing if the client has disconnected.
     pub fn respond(&mut self, client: u64, text: impl Into<Vec<u8>>) {
         self.clients.answer(client, text.into());
+    }
+
+    /// Hands over the connection of a request that has no response yet. It does not block.
+    pub fn detach(&mut self, client: u64) -> Option<UnixStream> {
+        self.clients.detach(client)
     }
 
     /// Returns the path of the socket.
@@ -147,17 +152,31 @@ fn inode(path: &Path) -> io::Result<(u64, u64)> {
 /// # Errors
 /// `NotFound` or `ConnectionRefused` if no daemon listens, and `TimedOut` if a step takes longer than `timeout`.
 pub fn request(path: &Path, request: &str, timeout: Duration) -> io::Result<String> {
-    let exchange = || {
-        let (mut stream, mut answer) = (open(path, timeout)?, String::new());
-        stream.write_all(format!("{request}\n").as_bytes())?;
-        stream.read_to_string(&mut answer)?;
-        Ok(answer)
-    };
-    exchange().map_err(|e: io::Error| match e.kind() {
-        // The system's text, "resource temporarily unavailable", would be misleading.
-        ErrorKind::WouldBlock => ErrorKind::TimedOut.into(),
-        _ => e,
-    })
+    let mut answer = String::new();
+    send(path, request, timeout)?.read_to_string(&mut answer).map_err(name_timeout)?;
+    Ok(answer)
+}
+
+/// Like [`request`], for a response of one line after which the connection stays open. Returns both.
+///
+/// # Errors
+/// As for [`request`].
+pub fn request_and_stay(path: &Path, request: &str, timeout: Duration) -> io::Result<(String, UnixStream)> {
+    let (stream, mut answer) = (send(path, request, timeout)?, String::new());
+    BufReader::new(&stream).read_line(&mut answer).map_err(name_timeout)?;
+    stream.set_read_timeout(None)?;
+    Ok((answer, stream))
+}
+
+fn send(path: &Path, request: &str, timeout: Duration) -> io::Result<UnixStream> {
+    let mut stream = open(path, timeout).map_err(name_timeout)?;
+    stream.write_all(format!("{request}\n").as_bytes()).map_err(name_timeout)?;
+    Ok(stream)
+}
+
+/// The system's text, "resource temporarily unavailable", would be misleading.
+fn name_timeout(e: io::Error) -> io::Error {
+    if e.kind() == ErrorKind::WouldBlock { ErrorKind::TimedOut.into() } else { e }
 }
 
 /// Connects with a timeout for every operation. Even `connect` blocks once the backlog of a hung daemon is full.

@@ -9,6 +9,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd};
+use std::os::unix::net::UnixStream;
 use std::path::Path;
 
 use log::LevelFilter;
@@ -196,6 +197,11 @@ impl<C: Send + 'static> DaemonRuntime<C> {
         if let Some(control) = &mut self.control {
             control.respond(client, text);
         }
+    }
+
+    /// Hands over the connection of a request instead of responding.
+    pub fn detach(&mut self, client: u64) -> Option<UnixStream> {
+        self.control.as_mut()?.detach(client)
     }
 
     /// Responds to the pending metrics scrapes with `text`.

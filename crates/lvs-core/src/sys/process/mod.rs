@@ -15,4 +15,4 @@ pub(crate) mod privileged_launcher;
 pub mod proc_fs;
 pub mod sched_mlock;
 pub mod sibling;
-pub(crate) mod thread;
+pub mod thread;

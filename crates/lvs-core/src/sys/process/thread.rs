@@ -10,7 +10,7 @@ use nix::sys::signal::SigSet;
 ///
 /// # Errors
 /// No thread can be started.
-pub(crate) fn start(name: &str, stack: usize, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
+pub fn start(name: &str, stack: usize, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
     let previous = SigSet::thread_get_mask()?;
     // The new thread inherits this mask. Signals that arrive in the meantime stay pending.
     SigSet::all().thread_set_mask()?;
