@@ -2,15 +2,13 @@
 //!
 //! They apply to the whole network namespace, and exist only while the module `ip_vs` is loaded.
 
-use std::collections::BTreeSet;
+use std::cell::LazyCell;
 use std::fmt;
 use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
 use lvs_core::runtime::config::addresses;
-use lvs_core::runtime::ownership::service_owner::watch_file;
-use lvs_core::sys::file;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::sysctl::{self, Key, SysctlError};
 
@@ -146,21 +144,6 @@ impl IpvsSysctl {
         self != Self::ExpireNodestConn || !layout.may_loop()
     }
 
-    /// Returns the file that exists while tcpcheck has borrowed this sysctl, for `--reset-after`, a roll or an evacuation.
-    ///
-    /// It is created before the sysctl is turned on, and removed after it has been turned off. It stays empty until the
-    /// sysctl has the value [`BORROWED`]. Releases up to 0.8.0 write 1 instead, and always leave the file empty.
-    ///
-    /// # Errors
-    /// `Unsupported` for a sysctl that tcpcheck never borrows, or the network namespace cannot be identified.
-    pub fn marker_file(self) -> io::Result<PathBuf> {
-        match self {
-            Self::ExpireNodestConn => watch_file(1, ".reset"),
-            Self::ExpireQuiescentTemplate => watch_file(1, ".unbind"),
-            _ => Err(io::ErrorKind::Unsupported.into()),
-        }
-    }
-
     /// Returns true if the administrator left the sysctl off, and tcpcheck has turned it on.
     pub fn is_temporary(self) -> bool {
         self.is_on() && self.admin_value() == Some(0)
@@ -168,53 +151,9 @@ impl IpvsSysctl {
 
     /// Like [`Self::value`], but returns 0 instead of a [temporary](Self::is_temporary) value.
     pub fn admin_value(self) -> Option<i32> {
-        // tcpcheck may create or remove its files between two of these steps.
-        let before = self.loan();
-        let value = self.value()?;
-        Some(if before.covers(value) || self.loan().covers(value) { 0 } else { value })
+        let can_be_borrowed = matches!(self, Self::ExpireNodestConn | Self::ExpireQuiescentTemplate);
+        self.value().map(|value| if can_be_borrowed && value == BORROWED { 0 } else { value })
     }
-
-    fn loan(self) -> Loan {
-        match self.marker_file().and_then(|marker| marker.metadata()) {
-            Ok(marker) if marker.len() > 0 => Loan::OfBorrowedValue,
-            Ok(_) => Loan::OfAnyValue,
-            // The rolls of earlier releases create no marker.
-            Err(_) if self.belongs_to_roll() => Loan::OfAnyValue,
-            Err(_) => Loan::None,
-        }
-    }
-
-    /// Returns true if a roll or an evacuation has turned the sysctl on, and has not restored it.
-    pub fn belongs_to_roll(self) -> bool {
-        let Ok(json) = roll_file().and_then(|path| file::read_state(&path)) else { return false };
-        serde_json::from_slice::<BTreeSet<Key>>(&json).is_ok_and(|keys| keys.contains(&self.key()))
-    }
-}
-
-/// Which values of a sysctl are temporary.
-#[derive(Clone, Copy)]
-enum Loan {
-    None,
-    OfBorrowedValue,
-    OfAnyValue,
-}
-
-impl Loan {
-    fn covers(self, value: i32) -> bool {
-        match self {
-            Self::None => false,
-            Self::OfBorrowedValue => value == BORROWED,
-            Self::OfAnyValue => true,
-        }
-    }
-}
-
-/// Returns the file with a JSON list of the [keys](IpvsSysctl::key) that a roll or an evacuation has turned on.
-///
-/// # Errors
-/// The network namespace cannot be identified.
-pub fn roll_file() -> io::Result<PathBuf> {
-    watch_file(1, ".roll")
 }
 
 /// The facts that show whether this director and its peer forward to each other. An unknown fact is false.
@@ -236,7 +175,7 @@ impl Layout {
     /// # Errors
     /// The sync daemons cannot be listed.
     pub fn read(servers: impl IntoIterator<Item = IpAddr>) -> io::Result<Self> {
-        let own = addresses();
+        let own = LazyCell::new(addresses);
         if !servers.into_iter().any(|server| own.contains(&server)) {
             return Ok(Self::default());
         }

@@ -76,10 +76,16 @@ fn saved_rules_are_those_of_the_running_table() {
     assert_eq!(TableFile::parse("rules", &read("saved-rules"), &NoNames).table, running.table());
 }
 
+/// Returns the recorded requests to tcpcheck, except one that only the `roll` command of the same release has sent.
+fn tcpcheck_requests() -> Vec<String> {
+    let all = recorded("tcpcheck-requests").concat();
+    all.lines().filter(|line| *line != "roll-ended").map(str::to_owned).collect()
+}
+
 #[test]
 fn requests_are_read_and_written_unchanged() {
-    for line in recorded("tcpcheck-requests").concat().lines() {
-        assert_eq!(Request::parse(line, true).unwrap().to_string(), line);
+    for line in &tcpcheck_requests() {
+        assert_eq!(Request::parse(line, true).unwrap().to_string(), *line);
     }
     for line in recorded("vrrpd-requests").concat().lines() {
         assert_eq!(to_string(&from_str::<Command>(line).unwrap()).unwrap(), line);
@@ -88,7 +94,7 @@ fn requests_are_read_and_written_unchanged() {
 
 #[test]
 fn untrusted_clients_may_only_query() {
-    for line in recorded("tcpcheck-requests").concat().lines() {
+    for line in &tcpcheck_requests() {
         let is_query = ["status", "metrics", "snmp", "places"].iter().any(|query| line.starts_with(query));
         assert_eq!(matches!(Request::parse(line, false), Err(RequestError::Denied)), !is_query, "{line}");
     }

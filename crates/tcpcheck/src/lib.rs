@@ -3,7 +3,8 @@
 //! This library target exists for tests and fuzzing only. It has no stable API.
 //!
 //! `config` derives the health checks from keepalived.conf, `checks` implements each check type, and `engine` runs them.
-//! `monitor` turns their outcomes into the desired table, `table` writes that to the kernel, and `notify` reports events.
+//! `monitor` turns their outcomes into health, `plan` decides the table and its sysctls, `kernel` writes them, and `notify`
+//! reports events.
 //! `daemon` is the event loop, `control` is its control socket, and `commands` has the command line and the other subcommands.
 //! `rules` holds the running table of `--rules`, and `compat` has keepalived's formats.
 
@@ -17,14 +18,14 @@ mod daemon;
 pub mod drain;
 mod engine;
 mod error;
+mod kernel;
 mod log_lines;
 mod monitor;
 mod notify;
 mod passive;
+mod plan;
 mod rules;
 mod scale_out;
-mod sysctls;
-mod table;
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -38,7 +39,7 @@ use lvs_protocol::help::for_completion;
 
 use crate::checks::http;
 use crate::commands::cli::{Action, Cli};
-use crate::commands::{client, explain, genhash, hints, once, plan, roll};
+use crate::commands::{client, explain, genhash, hints, once, roll};
 use crate::daemon::args::WatchArgs;
 use crate::error::UsageError;
 
@@ -87,7 +88,7 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
         Some(Action::Roll(args)) => roll::run(&args),
         Some(Action::Explain(args)) => explain::run(&args),
         Some(Action::Reload(args)) => client::reload(&args),
-        Some(Action::Check(args)) if args.wants_plan() => plan::run(&args),
+        Some(Action::Check(args)) if args.wants_plan() => commands::plan::run(&args),
         Some(Action::Check(args)) => Ok(args.run::<WatchArgs>(Some(http::validate_regex))),
         Some(Action::Completions(args)) => Ok(args.run(for_completion(Cli::command())).map(|()| 0)?),
     }

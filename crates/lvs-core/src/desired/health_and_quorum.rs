@@ -2,13 +2,6 @@
 
 use crate::conf::model::{RealServer, VirtualServer};
 
-/// The health of all virtual servers, in configuration order.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Health {
-    /// One entry per element of [`Config::virtual_servers`](crate::conf::Config::virtual_servers).
-    pub services: Vec<ServiceHealth>,
-}
-
 /// The health of one virtual server.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ServiceHealth {

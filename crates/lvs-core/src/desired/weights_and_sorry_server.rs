@@ -1,82 +1,66 @@
-//! Builds the table entries: which real servers are present, their weights, and when the sorry server replaces them.
+//! Builds the table entries of a virtual server from the weights that its servers should have.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
-use super::health_and_quorum::{Health, ServerHealth, ServiceHealth};
+use super::health_and_quorum::{ServerHealth, ServiceHealth};
 use super::service_keys::keys;
 use crate::addr::{Endpoint, Family};
-use crate::conf::model::{RealServer, Sorry, Target, VirtualServer};
+use crate::conf::model::{RealServer, Target, VirtualServer};
 use crate::conf::{At, Config};
 use crate::ipvs::table::{Forward, Server, Service, ServiceEntry, ServiceKey, Table};
 
-/// Returns the desired table for a configuration and the health of its real servers.
-pub(crate) fn table(config: &Config, health: &Health) -> Table {
-    let mut services = BTreeMap::new();
-    let each = config.virtual_servers.iter().zip(&health.services).zip(keys(config));
-    for ((vs, health), keys) in each {
-        services.extend(entries(vs, health, &keys));
-    }
-    Table { services }
-}
-
 /// Returns the table of a configuration with every real server treated as up, including those with `alpha`.
 pub fn with_all_alive(config: &Config) -> Table {
-    let services = config.virtual_servers.iter().map(|vs| {
-        let servers = vs.real_servers.iter().map(|_| ServerHealth::new(true)).collect();
+    let mut table = Table::default();
+    for (vs, keys) in config.virtual_servers.iter().zip(keys(config)) {
+        let servers = vec![ServerHealth::new(true); vs.real_servers.len()];
         let mut health = ServiceHealth { quorum: false, servers };
         health.update_quorum(vs);
-        health
-    });
-    table(config, &Health { services: services.collect() })
-}
 
-/// Returns the desired table entry for each service of one virtual server.
-pub fn entries<'a>(
-    vs: &'a VirtualServer,
-    health: &ServiceHealth,
-    keys: &'a [ServiceKey],
-) -> impl Iterator<Item = (ServiceKey, ServiceEntry)> + use<'a> {
-    let uses_real_servers = health.quorum || vs.sorry.is_none();
-    let real = vs.real_servers.iter().zip(&health.servers);
-    let mut wanted: Vec<(At<Endpoint>, Server)> = real
-        .filter_map(|(server, h)| {
-            let (upper, lower) = (*server.upper, *server.lower);
-            let value = Server {
-                upper,
-                lower,
-                ..Server::new(*server.forward, weight(server, *h, uses_real_servers)?)
-            };
-            Some((server.endpoint, value))
-        })
-        .collect();
-
-    let drained = |endpoint| {
-        let mut all = vs.real_servers.iter().zip(&health.servers);
-        all.any(|(server, h)| h.drained && server.endpoint == endpoint)
-    };
-    // The sorry server may also be a real server. If that is drained, it gets no clients in either role.
-    let sorry = vs.sorry.as_ref().and_then(|s| sorry(s, health.quorum));
-    wanted.extend(sorry.filter(|(endpoint, _)| !drained(*endpoint)));
-
-    let needs_fallback = health.servers.iter().any(|h| h.suspected || (h.drained && !h.removed));
-    keys.iter().map(move |key| {
-        let mut service = service(vs, key.family());
-        if needs_fallback {
-            service.enable_fallback();
+        // Even then, the weights may be too low for the quorum.
+        let is_replaced = !health.quorum && vs.sorry.is_some();
+        let listed = vs.real_servers.iter().filter(|real| !is_replaced || *real.inhibit_on_failure);
+        let servers = listed.map(|real| (real, server(real, if is_replaced { 0 } else { *real.weight })));
+        for key in keys {
+            table.services.insert(key, entry(vs, &key, servers.clone(), sorry_weight(vs, health.quorum)));
         }
-
-        let reached = wanted.iter().filter(|(e, s)| s.forward.reaches(key.family(), e.addr));
-        let mut servers: Vec<_> = reached.map(|(e, s)| (entry_endpoint(*e, s.forward, key), *s)).collect();
-        // If two servers share an endpoint, such as a failed real server that is also the sorry server, the higher
-        // weight wins.
-        servers.sort_by_key(|(endpoint, server)| (*endpoint, Reverse(server.weight)));
-        servers.dedup_by_key(|(endpoint, _)| *endpoint);
-        (*key, ServiceEntry { service, servers: servers.into_iter().collect() })
-    })
+    }
+    table
 }
 
-pub(super) fn service(vs: &VirtualServer, family: Family) -> Service {
+/// Returns one service of a virtual server, with these real servers, and with the sorry server if that has a weight.
+pub fn entry<'a>(
+    vs: &'a VirtualServer,
+    key: &ServiceKey,
+    real_servers: impl Iterator<Item = (&'a RealServer, Server)>,
+    sorry_weight: Option<u32>,
+) -> ServiceEntry {
+    let sorry = vs.sorry.as_ref().zip(sorry_weight);
+    let sorry = sorry.map(|(sorry, weight)| (sorry.endpoint, Server::new(*sorry.forward, weight)));
+    let all = real_servers.map(|(real, server)| (real.endpoint, server)).chain(sorry);
+
+    let reached = all.filter(|(e, s)| s.forward.reaches(key.family(), e.addr));
+    let mut servers: Vec<_> = reached.map(|(e, s)| (entry_endpoint(e, s.forward, key), s)).collect();
+    // If two servers share an endpoint, such as a failed real server that is also the sorry server, the higher
+    // weight wins.
+    servers.sort_by_key(|(endpoint, server)| (*endpoint, Reverse(server.weight)));
+    servers.dedup_by_key(|(endpoint, _)| *endpoint);
+    ServiceEntry { service: service(vs, key.family()), servers: servers.into_iter().collect() }
+}
+
+/// Returns the settings of a real server in the table, with this weight.
+pub fn server(real: &RealServer, weight: u32) -> Server {
+    Server { upper: *real.upper, lower: *real.lower, ..Server::new(*real.forward, weight) }
+}
+
+/// Returns the weight of the sorry server, or `None` if the table has none.
+pub fn sorry_weight(vs: &VirtualServer, has_quorum: bool) -> Option<u32> {
+    let sorry = vs.sorry.as_ref()?;
+    if has_quorum { sorry.inhibit.then_some(0) } else { Some(1) }
+}
+
+/// Returns the options of a virtual server's services in one address family.
+pub fn service(vs: &VirtualServer, family: Family) -> Service {
     let persistence = vs.persistence.map(|p| *p);
     // keepalived ignores the mask for the services of a group (measured).
     let written = persistence.is_some() && !matches!(*vs.target, Target::Group(_)) && family == vs.family;
@@ -104,21 +88,4 @@ pub fn table_endpoint(server: Endpoint, forward: Forward, key: &ServiceKey) -> E
 /// mark service. The kernel identifies the server by that port, although it does not forward to it.
 pub(crate) fn entry_endpoint(server: At<Endpoint>, forward: Forward, key: &ServiceKey) -> Endpoint {
     if server.is_written() || key.vip().is_some() { table_endpoint(*server, forward, key) } else { *server }
-}
-
-fn sorry(sorry: &Sorry, quorum: bool) -> Option<(At<Endpoint>, Server)> {
-    let weight = if quorum { sorry.inhibit.then_some(0) } else { Some(1) };
-    Some((sorry.endpoint, Server::new(*sorry.forward, weight?)))
-}
-
-/// Returns a real server's weight in the table, or `None` if it must not be in the table.
-fn weight(server: &RealServer, h: ServerHealth, uses_real_servers: bool) -> Option<u32> {
-    match (h.up || h.kept, uses_real_servers) {
-        _ if h.removed => None,
-        (true, true) => Some(h.effective(server)),
-        // The sorry server takes over. A drained server stays at weight 0 to keep its connections. So does a server
-        // with `inhibit_on_failure`, as in keepalived.
-        (true, false) => (h.drained || *server.inhibit_on_failure).then_some(0),
-        (false, _) => server.inhibit_on_failure.then_some(0),
-    }
 }

@@ -94,14 +94,6 @@ impl Invocation {
         files
     }
 
-    /// Returns true if `option`, which takes a value, is in effect. A reload may have added or removed it.
-    fn has_option(&self, option: &str) -> bool {
-        match &self.options {
-            Some(options) => value_in(&options.command_line(&options.from_file), option).is_some(),
-            None => value_in(&self.arguments, option).is_some(),
-        }
-    }
-
     /// Returns true if the daemon has a configuration file that has changed since it was loaded, or may have.
     pub fn has_config_changed(&self, daemon: Daemon) -> bool {
         let Some(mut config) = self.config.clone() else { return false };
@@ -221,15 +213,9 @@ fn ask_vrrpd() -> Result<Option<Invocation>, QueryError> {
     }
 }
 
-/// Returns true if a tcpcheck daemon of this network namespace has `--reset-after`, and responds to this user.
+/// Returns true if a tcpcheck daemon of this network namespace responds, and has `--reset-after` in effect.
 pub fn is_reset_after_running() -> bool {
-    for daemon in tcpcheck::Client::all(HINT_TIMEOUT) {
-        let Ok(json) = daemon.send(&Request::Invocation) else { continue };
-        if serde_json::from_str::<Invocation>(&json).is_ok_and(|its| its.has_option("--reset-after")) {
-            return true;
-        }
-    }
-    false
+    tcpcheck::Client::all(HINT_TIMEOUT).any(|daemon| daemon.resets_connections().unwrap_or(false))
 }
 
 /// Returns the `--socket` of this host's vrrpd.

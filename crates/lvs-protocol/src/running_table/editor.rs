@@ -1,6 +1,7 @@
 //! ipvsctl's side of the protocol: changes the kernel's table and the running table under one lock.
 
 use std::io;
+use std::path::Path;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::Ipvs;
@@ -107,6 +108,11 @@ impl Editor {
     /// Returns the absolute path of the rules file.
     pub fn rules_file(&self) -> &str {
         &self.running.file
+    }
+
+    /// Returns the daemon's control socket.
+    pub fn socket(&self) -> &Path {
+        &self.running.socket
     }
 
     /// Returns the files of the running table.

@@ -18,4 +18,4 @@ pub use editor::{EditScope, Editor};
 pub use moves::Hosts;
 pub use store::{Access, CHECKSUMS_INTERVAL, DaemonClaim, Store, WriteError};
 pub use table::{EmptyFile, RunningTable, Save, add_missing, parse_rules, rule_text};
-pub use withheld::Withheld;
+pub use withheld::{Withheld, closed_by_checks, is_closed_by_checks};

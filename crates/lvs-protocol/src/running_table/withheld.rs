@@ -4,10 +4,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use lvs_core::addr::Endpoint;
-use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::ipvs::table::{Forward, Server, ServiceKey};
 use serde::{Deserialize, Serialize};
 
 use crate::server_selection::Drained;
+
+/// The value of both thresholds in an entry that is [closed by the checks](closed_by_checks).
+const MARK: u32 = 65535;
+
+/// Returns the kernel's entry of a server to which only its checks give weight 0.
+///
+/// Its thresholds are a mark without any effect. `ipvsadm -e` resets them, which shows the daemon even a weight of 0.
+pub fn closed_by_checks(forward: Forward) -> Server {
+    Server { upper: MARK, lower: MARK, ..Server::new(forward, 0) }
+}
+
+/// Returns true for such an entry.
+pub fn is_closed_by_checks(server: &Server) -> bool {
+    *server == closed_by_checks(server.forward)
+}
 
 /// The real servers that get no new clients. They are identified by address, so this also covers a service that is new.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,7 @@
 //! Sends requests to `tcpcheck watch`, and defines the form of its responses.
 
 use std::io::{self, ErrorKind};
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -103,16 +104,43 @@ impl Client {
         } else {
             self.timeout
         };
+        let response = control_socket::request(&self.socket, &request.to_string(), timeout);
+        self.decode(request, &response.map_err(|e| self.error(e, timeout))?)
+    }
+
+    /// Begins a roll, or the evacuation of `servers`. The daemon closes the returned connection only when it stops.
+    ///
+    /// # Errors
+    /// The daemon does not respond, or another such command is running.
+    pub fn attend(&self, servers: &[Drained]) -> Result<UnixStream, ClientError> {
+        let request = Request::Attend(servers.to_vec());
+        let exchange = control_socket::request_and_stay(&self.socket, &request.to_string(), self.timeout);
+        let (response, connection) = exchange.map_err(|e| self.error(e, self.timeout))?;
+        self.decode(&request, &response).map(|_| connection)
+    }
+
+    /// Returns true if `--reset-after` is in effect.
+    ///
+    /// # Errors
+    /// The daemon does not respond.
+    pub fn resets_connections(&self) -> Result<bool, ClientError> {
+        self.read_json(&Request::Resets)
+    }
+
+    fn decode(&self, request: &Request, response: &str) -> Result<String, ClientError> {
+        if !response.contains('\n') {
+            return Err(ClientError::Exited(self.socket.clone()));
+        }
+        decode_response(request, response)
+    }
+
+    fn error(&self, e: io::Error, timeout: Duration) -> ClientError {
         let path = self.socket.clone();
-        match control_socket::request(&path, &request.to_string(), timeout) {
-            Ok(response) if response.contains('\n') => decode_response(request, &response),
-            Ok(_) => Err(ClientError::Exited(path)),
-            Err(e) => Err(match e.kind() {
-                ErrorKind::NotFound | ErrorKind::ConnectionRefused => ClientError::NotRunning(path),
-                ErrorKind::TimedOut => ClientError::TimedOut(path, timeout),
-                ErrorKind::PermissionDenied => ClientError::Inaccessible(path),
-                _ => ClientError::Io(path, e),
-            }),
+        match e.kind() {
+            ErrorKind::NotFound | ErrorKind::ConnectionRefused => ClientError::NotRunning(path),
+            ErrorKind::TimedOut => ClientError::TimedOut(path, timeout),
+            ErrorKind::PermissionDenied => ClientError::Inaccessible(path),
+            _ => ClientError::Io(path, e),
         }
     }
 

@@ -3,10 +3,13 @@
 use std::fmt;
 use std::time::Duration;
 
+use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::plan::Op;
+use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::rule::{self, Command, NoNames};
 
 use super::{DrainMode, Drained, InvalidServer};
+use crate::ipvs_sysctl::IpvsSysctl;
 
 /// The prefix of the response lines that a client prints on standard error.
 pub const WARNING_PREFIX: &str = "warning: ";
@@ -67,8 +70,14 @@ pub enum Request {
     RollState(Drained),
     /// Drains a server on behalf of a roll, if every service keeps its quorum.
     RollDrain(Drained),
-    /// Reports that a roll has restored the sysctls, on which the table entries of its servers depend.
-    RollEnded,
+    /// Begins a roll, or the evacuation of these servers. It lasts until the client closes the connection.
+    Attend(Vec<Drained>),
+    /// Fails if the daemon cannot move the clients of these servers, or only together with those of another.
+    CanMove(Vec<Drained>),
+    /// Returns as JSON whether `--reset-after` is in effect.
+    Resets,
+    /// Sent before `ipvsctl` deletes a service or server of the running table, which it may add again.
+    Deleting,
     /// Reports a change that `ipvsctl` has made. The response is a note on its effect, which may be empty.
     Typed(Op),
     /// Sent before and after `ipvsctl` uses the running table. The daemon schedules the edits that it has not applied yet.
@@ -108,6 +117,20 @@ pub enum RequestError {
         "a roll cannot drain the other active-active directors; use 'tcpcheck drain' and 'resume' on each"
     )]
     ActiveActive,
+    /// Two commands could update the same server at once.
+    #[error("another roll is running on this host, or an evacuation; wait until it has finished")]
+    Busy,
+    /// `expire_quiescent_template` applies to the whole host.
+    #[error(
+        "{0} has weight 0 in {1}, so its sticky clients would move too; wait until they have left, put it back into \
+         service, or evacuate it first"
+    )]
+    MovesOthers(Endpoint, ServiceKey),
+    /// The daemon cannot turn this sysctl on.
+    #[error(
+        "the daemon cannot move clients, because it may not change {0}; let it write that sysctl, or set it to 1"
+    )]
+    ReadOnly(IpvsSysctl),
     /// A roll or an evacuation would have no effect.
     #[error("this daemon runs without --ipvs, so it cannot keep clients away from a server")]
     NoTable,
@@ -127,6 +150,7 @@ impl Request {
             ("metrics", "") => Self::Metrics,
             ("snmp", "") => Self::Snmp,
             ("places", server) => Self::Entries(server.parse()?),
+            ("resets", "") => Self::Resets,
             // Any user may send the requests above.
             _ if !trusted => return Err(RequestError::Denied),
             ("reload", "") => Self::Reload,
@@ -157,7 +181,10 @@ impl Request {
             ("serving", server) => Self::Serving(server.parse()?),
             ("roll-state", server) => Self::RollState(server.parse()?),
             ("roll-drain", server) => Self::RollDrain(server.parse()?),
-            ("roll-ended", "") => Self::RollEnded,
+            ("attend", "") => Self::Attend(Vec::new()),
+            ("attend", list) => Self::Attend(servers(list)?),
+            ("can-move", list) => Self::CanMove(servers(list)?),
+            ("deleting", "") => Self::Deleting,
             ("typed", rule) => Self::Typed(rule_line(rule).ok_or(RequestError::InvalidRule(rule.into()))?),
             _ => return Err(unknown()),
         })
@@ -200,7 +227,10 @@ impl fmt::Display for Request {
             Self::Serving(server) => write!(f, "serving {server}"),
             Self::RollState(server) => write!(f, "roll-state {server}"),
             Self::RollDrain(server) => write!(f, "roll-drain {server}"),
-            Self::RollEnded => f.write_str("roll-ended"),
+            Self::Attend(servers) => f.write_str(format!("attend {}", list(servers)).trim_end()),
+            Self::CanMove(servers) => write!(f, "can-move {}", list(servers)),
+            Self::Resets => f.write_str("resets"),
+            Self::Deleting => f.write_str("deleting"),
             Self::Typed(op) => write!(f, "typed {op}"),
         }
     }

@@ -20,8 +20,6 @@ pub struct RollState {
     pub needed_by: Option<String>,
     /// A sentence that names a port of the server whose application is not checked.
     pub weak_checks: Option<String>,
-    /// True if persistence may bind clients to the server.
-    pub has_persistence: bool,
     /// The VIPs of the server's services. A firewall mark has none.
     pub vips: BTreeSet<IpAddr>,
     /// All real servers of those services.

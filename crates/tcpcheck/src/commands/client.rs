@@ -14,7 +14,7 @@ use lvs_protocol::tcpcheck::{Client, Request, Server, WARNING_PREFIX};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::commands::{status_plain, status_terminal};
+use crate::commands::status::{plain, terminal};
 
 /// The option that selects the daemon's control socket.
 #[derive(Debug, Args)]
@@ -84,9 +84,9 @@ pub(crate) fn status(args: &StatusArgs) -> anyhow::Result<u8> {
             Results::print(&(serde_json::to_string_pretty(&status)? + "\n"));
         } else if on_terminal {
             // `print` would escape the color codes. The renderer escapes the text itself.
-            Results::draw(&status_terminal::render(&status, use_color()));
+            Results::draw(&terminal::render(&status, use_color()));
         } else {
-            Results::print(&status_plain::render(&status));
+            Results::print(&plain::render(&status));
         }
         if !args.watch || Results::is_closed() {
             return Ok(u8::from(!status.is_healthy()));

@@ -23,7 +23,6 @@ use super::other_directors::{
 };
 use super::servers::{MAX_SERVERS_PER_REQUEST, ServersArgs, entries, wait_for_all};
 use super::{confirmation, drain_wait, evacuate};
-use crate::sysctls::roll;
 
 /// The arguments of `tcpcheck drain`.
 #[derive(Debug, Args)]
@@ -65,13 +64,6 @@ pub(crate) struct ResumeArgs {
 /// # Errors
 /// Fails if the daemon does not respond or does not know a server, or if a server is not in service after the wait.
 pub(crate) fn resume(ResumeArgs { change: args, wait }: &ResumeArgs) -> anyhow::Result<u8> {
-    // A sandboxed daemon cannot do this itself.
-    if roll::has_evacuation() {
-        if let Err(e) = roll::restore_after_kill() {
-            warn(&format!("cannot restore the sysctls of a killed evacuation: {e:#}"));
-        }
-    }
-
     let daemon = args.daemon.client()?;
     let Some(timeout) = *wait else { return resume_now(&daemon, args).map(|()| 0) };
     let (wait, started) = (Wait::start(timeout)?, clock::now());

@@ -2,6 +2,7 @@
 //!
 //! Code belongs here if it runs in the administrator's shell. No other module imports this one.
 
+mod attendance;
 pub(crate) mod cli;
 pub(crate) mod client;
 mod confirmation;
@@ -18,5 +19,4 @@ mod other_directors;
 pub(crate) mod plan;
 pub(crate) mod roll;
 mod servers;
-pub(crate) mod status_plain;
-mod status_terminal;
+pub(crate) mod status;

@@ -7,9 +7,8 @@ use clap::Args;
 use lvs_core::runtime::cli::{Wait, dynamic_candidates};
 use lvs_protocol::tcpcheck::{Client, Drained, Request, SilentVip};
 
-use super::client::{SocketArgs, real_servers, warn};
+use super::client::{SocketArgs, real_servers};
 use super::drain_wait;
-use crate::sysctls::roll::Sysctls;
 
 /// This many IPv6 addresses with ports fit into a request of 4096 bytes.
 pub(super) const MAX_SERVERS_PER_REQUEST: usize = 80;
@@ -65,14 +64,4 @@ pub(super) fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEnt
         entries.extend(args.daemon.client()?.entries(*server)?);
     }
     Ok(entries)
-}
-
-/// Restores the sysctls at the end of a roll or an evacuation.
-pub(super) fn restore_sysctls(sysctls: &Sysctls, daemon: &Client) {
-    match sysctls.restore() {
-        // A daemon that does not respond now reads the sysctls again within a minute.
-        Ok(true) => _ = daemon.send(&Request::RollEnded),
-        Ok(false) => {}
-        Err(e) => warn(&format!("cannot restore {e}")),
-    }
 }

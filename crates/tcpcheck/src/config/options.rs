@@ -11,6 +11,9 @@ use crate::checks::hold_down::HoldDown;
 use crate::config::per_service::PerService;
 use crate::config::zero_weight::StickyClients;
 
+/// The `--reset-after` of `--rules`. It outlasts a restart of an application, or of a switch.
+pub(crate) const DEFAULT_RESET_AFTER: Duration = Duration::from_secs(30);
+
 /// The flags of `tcpcheck watch` that affect checks and weights.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Options {
@@ -32,10 +35,12 @@ pub(crate) struct Options {
     pub quiescent: bool,
     /// How long a failed server stays in the table with weight 0.
     pub reset_after: PerService<Duration>,
+    /// True if the admin has not given the general value of `reset_after`.
+    pub has_default_reset: bool,
     /// How long an attempt may wait before its server gets no new clients.
     pub suspect_after: PerService<Duration>,
-    /// True if a failed server whose own weight is 0 stays in the table, so that ipvsadm can edit it.
-    pub parks_idle_servers: bool,
+    /// True if there is a running table that ipvsctl and ipvsadm can edit.
+    pub is_editable: bool,
     /// True if passed attempts close their connections with RST.
     pub reset: bool,
     /// Which address of a real server is checked.
@@ -51,9 +56,11 @@ pub(crate) struct Options {
 /// What the options do with a failed server of one virtual server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FailurePolicy {
-    quiescent: bool,
+    pub quiescent: bool,
     /// How long the server stays in the table with weight 0.
     pub reset_after: Option<Duration>,
+    /// True if the admin has not chosen that time.
+    pub is_default: bool,
 }
 
 impl FailurePolicy {
@@ -75,7 +82,8 @@ impl FailurePolicy {
 impl Options {
     /// Returns the policy of the virtual server with these services. No service stands for those without settings of their own.
     pub(crate) fn failure_policy(&self, keys: &[ServiceKey]) -> FailurePolicy {
-        FailurePolicy { quiescent: self.quiescent, reset_after: self.reset_after.get(keys) }
+        let is_default = self.has_default_reset && self.reset_after.own(keys).is_none();
+        FailurePolicy { quiescent: self.quiescent, reset_after: self.reset_after.get(keys), is_default }
     }
 
     /// Returns true if a failed server of any service gets weight 0.
@@ -105,7 +113,8 @@ impl Options {
             via,
             jitter_percent: _,
             keeps_last_server: _,
-            parks_idle_servers: _,
+            is_editable: _,
+            has_default_reset: _,
             reset: _,
             may_ignore_probes: _,
             own_addresses: _,
@@ -180,7 +189,8 @@ impl Default for Options {
             quiescent: false,
             reset_after: PerService::default(),
             suspect_after: PerService::default(),
-            parks_idle_servers: false,
+            is_editable: false,
+            has_default_reset: false,
             reset: false,
             via: Via::Rip,
             may_ignore_probes: false,

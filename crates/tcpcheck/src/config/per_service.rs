@@ -155,14 +155,14 @@ impl<T: Clone> PerService<T> {
         self
     }
 
-    /// Returns the value of a virtual server with these services. In a group, the first one with its own value decides.
+    /// Returns the value of a virtual server with these services.
     pub(crate) fn get(&self, keys: &[ServiceKey]) -> Option<T> {
-        for selector in keys.iter().flat_map(ServiceSelector::all_of) {
-            if let Some(value) = self.by_service.get(&selector) {
-                return Some(value.clone());
-            }
-        }
-        self.general.clone()
+        self.own(keys).or(self.general.as_ref()).cloned()
+    }
+
+    /// Returns the value that a prefix gives to such a virtual server. In a group, the first service with one decides.
+    pub(crate) fn own(&self, keys: &[ServiceKey]) -> Option<&T> {
+        keys.iter().flat_map(ServiceSelector::all_of).find_map(|selector| self.by_service.get(&selector))
     }
 
     /// Returns a word such as `--timeout=10.0.0.1:25=8s` for each value, for the comparison of the directors.

@@ -5,7 +5,7 @@ use lvs_core::conf::model::RealServer;
 use lvs_core::desired::table_endpoint;
 use lvs_core::ipvs::table::ServiceKey;
 
-/// Returns the endpoint under which [`lvs_core::desired::entries`] lists a real server. A server from a table file has no
+/// Returns the endpoint under which [`lvs_core::desired::entry`] lists a real server. A server from a table file has no
 /// source location, and already has the kernel's port.
 pub(crate) fn entry_endpoint(server: &RealServer, key: &ServiceKey) -> Endpoint {
     let endpoint = server.endpoint;

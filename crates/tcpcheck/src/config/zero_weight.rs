@@ -12,8 +12,7 @@
 //! | Persistence, unless the sticky clients are moved | removal | removal | removal |
 //!
 //! A failure may last, so any doubt removes the server. A roll is short, and its server has had weight 0 since the drain.
-//! A removal would only cut the requests that it is finishing. With `--rules`, a failed server whose own weight is 0
-//! leaves only while the kernel's counters show such clients.
+//! A removal would only cut the requests that it is finishing.
 
 use lvs_core::ipvs::table::{Protocol, Service, ServiceKey};
 
@@ -29,9 +28,8 @@ pub(crate) enum Cause {
 }
 
 /// What the sticky clients of a server with weight 0 do when they return.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum StickyClients {
-    #[default]
     Stay,
     /// The sysctl `expire_quiescent_template` gives them another server.
     Move,
@@ -44,6 +42,7 @@ pub(crate) struct ZeroWeight {
     protocol: Option<Protocol>,
     is_persistent: bool,
     has_fallback: bool,
+    has_slots: bool,
 }
 
 impl ZeroWeight {
@@ -52,12 +51,31 @@ impl ZeroWeight {
             ServiceKey::Addr { protocol, .. } => Some(*protocol),
             ServiceKey::Mark { .. } => None,
         };
-        Self { protocol, is_persistent, has_fallback: has_fallback(scheduler) }
+        Self { protocol, is_persistent, has_fallback: has_fallback(scheduler), has_slots: scheduler == "sh" }
     }
 
     /// Like [`Self::of`], for a service of an IPVS table.
     pub(crate) fn in_table(key: &ServiceKey, service: &Service) -> Self {
         Self::of(key, &service.scheduler, service.persistence.is_some())
+    }
+
+    pub(crate) fn is_persistent(self) -> bool {
+        self.is_persistent
+    }
+
+    pub(crate) fn has_fallback(self) -> bool {
+        self.has_fallback
+    }
+
+    /// Returns true for the scheduler `sh`, in which a change of one weight shifts the hash slots of all servers.
+    pub(crate) fn has_slots(self) -> bool {
+        self.has_slots
+    }
+
+    /// Returns true if a drained server stays listed when it goes down, because its removal would shift those slots. With
+    /// persistence, its sticky clients matter more.
+    pub(crate) fn keeps_slots(self) -> bool {
+        self.has_slots && !self.is_persistent
     }
 
     /// Returns true if the server can stay in the service with weight 0.

@@ -41,8 +41,6 @@ pub(crate) fn roll_state(monitor: &Monitor, selected: Drained) -> Result<RollSta
                 state.vips.insert(vip.addr);
             }
         }
-        // A manual edit may have added persistence.
-        state.has_persistence |= vs.persistence.is_some() || monitor.service_edits().next().is_some();
     }
     if state.real_servers.is_empty() { Err(RequestError::UnknownServer(selected)) } else { Ok(state) }
 }

@@ -46,6 +46,16 @@ fn service(monitor: &Monitor, index: u32, state: &MonitoredService, trusted: boo
     }
 }
 
+/// Corrects a snapshot for a suspect to which the plan has left its weight.
+pub(crate) fn show_in_service(status: &mut Status, monitor: &Monitor, id: ServerId) {
+    let config = &monitor.config().virtual_servers[id.vs as usize].real_servers[id.rs as usize];
+    let health = ServerHealth { suspected: false, ..*monitor.server(id).health() };
+    let shown = &mut status.services[id.vs as usize].servers[id.rs as usize];
+    shown.weight =
+        monitor.services()[id.vs as usize].manual_weight(id.rs).unwrap_or(health.effective(config));
+    (shown.suspected, shown.overdue) = (None, false);
+}
+
 /// Returns a VIP that a real server may lack, according to its checks in one service.
 pub(crate) fn silent_vip(monitor: &Monitor, id: ServerId, now: Time) -> Option<SilentVip> {
     if !monitor.checks_of(id).any(|check| matches!(*check.key.task, Task::Vip(_))) {

@@ -18,12 +18,12 @@ use lvs_protocol::tcpcheck::UnusedCheck;
 
 use crate::checks::hold_down::HoldDown;
 use crate::config::check_options::{CheckOptions, UNUSED_OPTION};
-use crate::config::options::{Close, FailOpen, Options};
+use crate::config::options::{Close, DEFAULT_RESET_AFTER, FailOpen, Options};
 use crate::config::per_service::{self, Arguments, Conflict, PerService, Scoped};
 use crate::config::{self, setup_warnings, via_vip};
+use crate::kernel::backup_only::is_backup_only;
 use crate::notify::events_output::Events;
 use crate::rules;
-use crate::table::backup_only::is_backup_only;
 
 // The headings of the help.
 const CONFIGURATION: &str = "Configuration";
@@ -69,14 +69,15 @@ pub(crate) struct WatchArgs {
     /// BIRD's control socket, for BFD_CHECK [default: /run/bird/bird.ctl, else /run/bird.ctl]
     #[arg(long, value_name = "PATH", help_heading = CHECKS, hide_short_help = true)]
     pub bird_socket: Option<PathBuf>,
-    /// Give a failed server weight 0, and reset its connections if it is still down after this time
-    #[arg(long, value_name = "[SERVICE=]TIME", value_parser = per_service::duration, requires = "table")]
+    /// Give a failed server weight 0, and reset its connections if it is still down after this time; 'never' removes it
+    /// at once and resets nothing [default: 30s with --rules, else never]
+    #[arg(long, value_name = "[SERVICE=]TIME", value_parser = reset_time, requires = "table")]
     #[arg(help_heading = RECOVERY)]
     // Its sysctl would send a reused port to the peer, whose synchronized entry sends it back.
     #[arg(conflicts_with = "by_vip")]
-    pub reset_after: Vec<Scoped<Duration>>,
-    /// Send each drain and resume to the other directors through vrrpd, and adopt theirs; needs --reset-after
-    #[arg(long, requires = "reset_after", conflicts_with_all = ["drain_file", "by_vip", "announce"])]
+    pub reset_after: Vec<Scoped<Option<Duration>>>,
+    /// Send each drain and resume to the other directors through vrrpd, and adopt theirs
+    #[arg(long, requires = "table", conflicts_with_all = ["drain_file", "by_vip", "announce"])]
     #[arg(help_heading = RECOVERY)]
     pub share_drains: bool,
     /// Consecutive passed attempts that bring a failed server back
@@ -139,6 +140,19 @@ pub(crate) struct WatchArgs {
     pub metrics_listen: Option<SocketAddr>,
 }
 
+/// Parses `[SERVICE=]TIME`, or `never` as `None`.
+fn reset_time(text: &str) -> anyhow::Result<Scoped<Option<Duration>>> {
+    let time = Scoped::parse(text, |time| match time {
+        "never" => Ok(None),
+        _ => parse_duration(time).map(Some).map_err(anyhow::Error::msg),
+    })?;
+    anyhow::ensure!(
+        time.value.is_some() || time.service.is_none(),
+        "'never' cannot name a service, because the sysctls cover the whole host; give it a long time, such as 24h"
+    );
+    Ok(time)
+}
+
 fn suspect_time(text: &str) -> anyhow::Result<Scoped<Duration>> {
     let time = per_service::duration(text)?;
     anyhow::ensure!(time.value >= MIN_SUSPECT_AFTER, "it must be at least {MIN_SUSPECT_AFTER:?}; try 500ms");
@@ -161,13 +175,20 @@ impl WatchArgs {
             return Some(Conflict { word: "--hold-down-max".to_owned(), message: message.to_owned() });
         }
 
-        let has_general_reset = self.reset_after.iter().any(|time| time.service.is_none());
-        if let Some(Scoped { text, .. }) = self.reset_after.first().filter(|_| !has_general_reset) {
+        let resets = self.reset_times().general.is_some();
+        if let Some(Scoped { text, .. }) =
+            self.reset_after.iter().find(|time| time.service.is_some() && !resets)
+        {
             let message = format!(
                 "--reset-after {text} needs a time for the other services too, because its sysctls cover the whole host; \
                  add --reset-after 30s"
             );
             return Some(Conflict { word: text.clone(), message });
+        }
+
+        if self.share_drains && !resets {
+            let message = "--share-drains needs the sysctls that move clients; add --reset-after 30s";
+            return Some(Conflict { word: "--share-drains".to_owned(), message: message.to_owned() });
         }
 
         if !self.suspect_after.is_empty() && !self.uses_suspicion(std::env::var_os) {
@@ -176,6 +197,21 @@ impl WatchArgs {
             return Some(Conflict { word: "--suspect-after".to_owned(), message });
         }
         self.per_service().conflict()
+    }
+
+    /// Returns true if `--reset-after` has its default time. `--quiescent` asks for weight 0 during the whole outage.
+    fn has_default_reset(&self) -> bool {
+        let is_given = self.reset_after.iter().any(|time| time.service.is_none());
+        self.rules.is_some() && !is_given && !self.by_vip && !self.checks.quiescent
+    }
+
+    /// Returns the times of `--reset-after`. With `never`, there is no general one.
+    fn reset_times(&self) -> PerService<Duration> {
+        let PerService { general, by_service } = PerService::new(&self.reset_after);
+        PerService {
+            general: general.flatten().or(self.has_default_reset().then_some(DEFAULT_RESET_AFTER)),
+            by_service: by_service.into_iter().filter_map(|(service, time)| Some((service, time?))).collect(),
+        }
     }
 
     /// Returns the arguments of the options that have one value for each service.
@@ -253,8 +289,12 @@ impl WatchArgs {
 
     /// Returns the settings of the running table, or `None` without `--rules`.
     pub(crate) fn rules_settings(&self) -> Option<rules::Settings> {
-        let is_editable = self.announce.is_none() && !self.by_vip;
-        Some(rules::Settings { file: self.rules.clone()?, is_editable })
+        Some(rules::Settings { file: self.rules.clone()?, is_editable: !self.must_match_other_directors() })
+    }
+
+    /// Returns true with `--announce` or `--by-vip`, where all edits of the table are reverted.
+    pub(crate) fn must_match_other_directors(&self) -> bool {
+        self.announce.is_some() || self.by_vip
     }
 
     /// Returns the name under which the daemon runs.
@@ -299,9 +339,10 @@ impl WatchArgs {
             keeps_last_server: self.rules.is_some(),
             fail_open: self.fail_open(),
             quiescent: self.checks.quiescent,
-            reset_after: PerService::new(&self.reset_after),
+            reset_after: self.reset_times(),
+            has_default_reset: self.has_default_reset(),
             suspect_after: PerService::new(&self.suspect_after),
-            parks_idle_servers: self.rules.is_some() && self.announce.is_none(),
+            is_editable: self.rules_settings().is_some_and(|settings| settings.is_editable),
             reset: self.close == Close::Rst,
             via: self.checks.via,
             may_ignore_probes: self.rules.is_some(),
@@ -355,7 +396,7 @@ mod tests {
             --check-status 401,300-399,200-310";
         let expected = "--check-status=200-399,401-401 --check=10.0.0.9:443=https://www:443/a \
             --check=[fd00::9]:53/udp=dns://:53/?type=SOA --check=fwmark:7=:9200 \
-            --interval=6s --retries=2 --rise=1 --timeout=3s --via=rip";
+            --interval=6s --reset-after=30s --retries=2 --rise=1 --timeout=3s --via=rip";
         assert_eq!(compared(typed), expected);
         assert_eq!(compared(expected), expected);
         assert_eq!(compared("--check 10.0.0.9:80 --check-status 200-299"), compared("--check 10.0.0.9:80"));
@@ -384,7 +425,10 @@ mod tests {
         let local =
             "--socket /run/s --drain-file /etc/d --metrics-listen 9113 --resync 1s --jitter 0 --close rst";
         for options in ["", "--interval 6 --timeout 3000ms --retries 2 --rise 1", local] {
-            assert_eq!(compared(options), "--interval=6s --retries=2 --rise=1 --timeout=3s --via=rip");
+            assert_eq!(
+                compared(options),
+                "--interval=6s --reset-after=30s --retries=2 --rise=1 --timeout=3s --via=rip"
+            );
         }
     }
 
@@ -408,6 +452,31 @@ mod tests {
     }
 
     #[test]
+    fn rules_reset_after_30_seconds_unless_another_option_says_otherwise() {
+        let key = ServiceKey::tcp([10, 0, 0, 9], 80);
+        for (options, seconds, is_default) in [
+            ("--rules f", Some(30), true),
+            ("--rules f --announce lo", Some(30), true),
+            ("--rules f --reset-after 10.0.0.8:80=0", Some(30), true),
+            ("--rules f --reset-after 10.0.0.9:80=5", Some(5), false),
+            ("--rules f --reset-after 30s", Some(30), false),
+            ("--rules f --reset-after never", None, false),
+            ("--rules f --quiescent", None, false),
+            ("--rules f --by-vip", None, false),
+            ("--ipvs", None, false),
+        ] {
+            let args = Watch::parse_from(format!("watch {options}").split(' ')).args;
+            let policy = args.options().failure_policy(&[key]);
+            assert_eq!(
+                (policy.reset_after, policy.is_default),
+                (seconds.map(Duration::from_secs), is_default)
+            );
+            assert_eq!(args.conflict(), None, "{options}");
+        }
+        assert!(Watch::try_parse_from(["watch", "--ipvs", "--reset-after=fwmark:1=never"]).is_err());
+    }
+
+    #[test]
     fn reset_after_conflicts_with_by_vip() {
         assert!(Watch::try_parse_from(["watch", "--ipvs", "--reset-after=30s"]).is_ok());
         assert!(Watch::try_parse_from(["watch", "--ipvs", "--reset-after=30s", "--by-vip"]).is_err());
@@ -416,8 +485,13 @@ mod tests {
     #[test]
     fn share_drains_needs_reset_after_excludes_other_owners_of_drains_and_is_compared() {
         let reset = "--reset-after 30s";
-        for others in ["", "--by-vip", &format!("{reset} --drain-file f"), &format!("{reset} --announce lo")]
+        for (options, conflicts) in
+            [("--ipvs", true), ("--rules f --reset-after never", true), ("--rules f", false)]
         {
+            let args = Watch::parse_from(format!("watch --share-drains {options}").split(' ')).args;
+            assert_eq!(args.conflict().is_some(), conflicts, "{options}");
+        }
+        for others in ["--by-vip", &format!("{reset} --drain-file f"), &format!("{reset} --announce lo")] {
             let line = format!("watch --ipvs --share-drains {others}");
             assert!(Watch::try_parse_from(line.split_whitespace()).is_err(), "{line}");
         }

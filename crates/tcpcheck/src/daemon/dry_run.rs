@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use lvs_core::conf::Config;
 use lvs_core::ipvs::plan::{Scope, diff};
 use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::time::Time;
 
 use super::args::WatchArgs;
@@ -13,11 +14,15 @@ use crate::config::build_checks::{ServerId, servers};
 use crate::config::options::{FailurePolicy, Options};
 use crate::config::service_names::name;
 use crate::config::zero_weight::StickyClients;
+use crate::kernel::listings;
 use crate::monitor::service::divert_suspects::ignores_client_identity;
 use crate::monitor::{Monitor, MonitoredService, SavedState};
+use crate::plan::facts::{Control, Host, lists};
+use crate::plan::observation::{Observed, Reads};
+use crate::plan::table::{Layout, WantedTable};
+use crate::plan::{Moves, Planner};
 use crate::scale_out::announce_interface::announced_on;
 use crate::scale_out::by_vip::LocalVips;
-use crate::table::{HostState, WantedTable};
 
 /// Prints the schedule of every check, and the rules that startup would apply to the existing table `found`.
 pub(crate) fn print(
@@ -38,16 +43,7 @@ pub(crate) fn print(
         };
         monitor.defer_new_mh_services(unused, Time::ZERO);
     }
-    let (desired, gone) = monitor.settle().services.unwrap_or_default();
-    let mut host = HostState {
-        local_vips: local_vips.as_ref(),
-        is_announcing: args.announce.is_some(),
-        ..HostState::default()
-    };
-    if args.ipvs {
-        host.read_kernel(&monitor, &desired);
-    }
-    let wanted = WantedTable::build(&monitor, desired, gone, &host);
+    let wanted = first_table(&mut monitor, args, found, local_vips.as_ref())?;
 
     print_flags(&args.options(), &mut out)?;
     print_services(&monitor, &args.options(), &mut out)?;
@@ -55,6 +51,26 @@ pub(crate) fn print(
         writeln!(out, "{op}")?;
     }
     Ok(())
+}
+
+/// Plans as the first cycle of a daemon would, but takes the sysctls for writable and reads no counters.
+fn first_table(
+    monitor: &mut Monitor,
+    args: &WatchArgs,
+    found: &Table,
+    local_vips: Option<&LocalVips>,
+) -> anyhow::Result<WantedTable> {
+    let (mut planner, now) = (Planner::default(), Time::ZERO);
+    let changes = (monitor.settle().services, monitor.take_gone());
+    planner.update(monitor, changes, &Moves::default(), |id| lists(found, id), now);
+    let host = Host { nodest: Control::Ours, template: Control::Ours, can_flush: true, ..Host::default() };
+    planner.decide(monitor, &Reads::default(), &Observed { host, ..Observed::default() }, now);
+
+    let mut layout = Layout { local_vips, is_announcing: args.announce.is_some(), ..Layout::default() };
+    for key in planner.ordered_services(monitor).into_iter().filter(|_| args.ipvs) {
+        layout.listings.insert(key, listings::read(&mut Client::open()?, &key, None).unwrap_or_default());
+    }
+    Ok(planner.take_table(monitor, &layout).unwrap_or_default())
 }
 
 /// Prints each virtual server with its own `--reset-after` and the checks of its real servers.

@@ -3,77 +3,101 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use lvs_core::sys::clock;
 use lvs_core::sys::poll::Interest;
-use lvs_core::sys::rtnl::{Monitor as AddressMonitor, Rtnl};
+use lvs_core::sys::rtnl::{Change, Monitor as Subscription, Rtnl};
 use lvs_core::time::Time;
 
-use super::{ADDRESSES, Daemon};
+use super::ADDRESSES;
+use super::args::WatchArgs;
+use crate::engine::Engine;
 use crate::monitor::check::ha_suspend;
+use crate::monitor::{EngineCommand, Monitor};
 use crate::scale_out::by_vip::LocalVips;
 
-impl Daemon {
-    /// Subscribes to address changes if `ha_suspend`, `--announce` or `--by-vip` needs them.
-    pub(super) fn watch_addresses(&mut self, now: Time) {
-        if !ha_suspend::is_used(self.monitor.config()) && self.announcer.is_none() && !self.args.by_vip {
-            return;
+/// What the daemon knows about this host's addresses.
+pub(super) struct LocalAddresses {
+    is_announcing: bool,
+    is_by_vip: bool,
+    subscription: Option<Subscription>,
+    local_vips: Option<LocalVips>,
+}
+
+impl LocalAddresses {
+    pub(super) fn new(args: &WatchArgs) -> Self {
+        Self {
+            is_announcing: args.announce.is_some(),
+            is_by_vip: args.by_vip,
+            subscription: None,
+            local_vips: None,
         }
-        if self.addresses.is_none() {
-            match AddressMonitor::open()
-                .and_then(|m| self.engine.watch(&m, ADDRESSES, Interest::Read).map(|()| m))
+    }
+
+    /// Returns the VIPs that this host holds, with `--by-vip`.
+    pub(super) fn local_vips(&self) -> Option<&LocalVips> {
+        self.local_vips.as_ref()
+    }
+
+    /// Subscribes to address changes if the options or the configuration need them.
+    pub(super) fn watch(&mut self, monitor: &Monitor, engine: &Engine) {
+        let is_needed = self.is_announcing || self.is_by_vip || ha_suspend::is_used(monitor.config());
+        if is_needed && self.subscription.is_none() {
+            match Subscription::open()
+                .and_then(|new| engine.watch(&new, ADDRESSES, Interest::Read).map(|()| new))
             {
-                Ok(monitor) => self.addresses = Some(monitor),
+                Ok(subscription) => self.subscription = Some(subscription),
                 Err(e) => log::error!("this host's addresses cannot be watched: {e}"),
             }
         }
-        self.update_suspended(now);
-        self.update_local_vips();
     }
 
-    pub(super) fn addresses_changed(&mut self) {
-        if let Some(monitor) = &mut self.addresses {
-            match monitor.changes() {
-                Ok(changes) => {
-                    self.restore_vips(&changes);
-                    self.sync.handle_changes(&changes);
+    /// Returns the changes since the last call.
+    pub(super) fn changes(&mut self) -> Vec<Change> {
+        let Some(subscription) = &mut self.subscription else { return Vec::new() };
+        let changes = subscription.changes();
+        changes
+            .inspect_err(|e| log::error!("this host's addresses cannot be watched: {e}"))
+            .unwrap_or_default()
+    }
+
+    /// Reads the addresses again, and tells the monitor. Returns the commands that suspend and resume its checks.
+    pub(super) fn update(&mut self, monitor: &mut Monitor, now: Time) -> Vec<EngineCommand> {
+        match (self.is_by_vip.then(LocalVips::read), &mut self.local_vips) {
+            (Some(Ok(new)), Some(local_vips)) => {
+                if local_vips.update(new, now) {
+                    monitor.mark_all();
                 }
-                Err(e) => log::error!("this host's addresses cannot be watched: {e}"),
             }
+            (Some(Ok(new)), none) => *none = Some(new),
+            (Some(Err(e)), _) => log::error!("--by-vip: this host's addresses cannot be read: {e}"),
+            (None, _) => {}
         }
-        if self.update_local_vips() {
-            self.rewrite_table(clock::now());
+
+        if !ha_suspend::is_used(monitor.config()) {
+            return Vec::new();
         }
-        if ha_suspend::is_used(self.monitor.config()) {
-            self.update_suspended(clock::now());
+        match read() {
+            Ok(local) => monitor.suspend(ha_suspend::to_suspend(monitor.config(), &local), now),
+            Err(e) => {
+                log::error!("ha_suspend: this host's addresses cannot be read: {e}");
+                Vec::new()
+            }
         }
     }
 
-    /// Rereads the local VIPs for `--by-vip`. Returns true if the addresses changed.
-    fn update_local_vips(&mut self) -> bool {
-        if !self.args.by_vip {
-            return false;
-        }
-        match (LocalVips::read(), &mut self.local_vips) {
-            (Ok(new), Some(local_vips)) => return local_vips.update(new, clock::now()),
-            (Ok(new), none) => *none = Some(new),
-            (Err(e), _) => log::error!("--by-vip: this host's addresses cannot be read: {e}"),
-        }
-        false
+    /// Returns when [`Self::tick`] should run next.
+    pub(super) fn deadline(&self) -> Option<Time> {
+        self.local_vips.as_ref()?.deadline()
     }
 
-    fn update_suspended(&mut self, now: Time) {
-        match local_addresses() {
-            Ok(local) => {
-                let suspended = ha_suspend::to_suspend(self.monitor.config(), &local);
-                let commands = self.monitor.suspend(suspended, now);
-                self.execute(commands);
-            }
-            Err(e) => log::error!("ha_suspend: this host's addresses cannot be read: {e}"),
+    /// Ends the transition periods of the VIPs that have moved.
+    pub(super) fn tick(&mut self, monitor: &mut Monitor, now: Time) {
+        if self.local_vips.as_mut().is_some_and(|local_vips| local_vips.tick(now)) {
+            monitor.mark_all();
         }
     }
 }
 
-fn local_addresses() -> anyhow::Result<BTreeSet<IpAddr>> {
+fn read() -> anyhow::Result<BTreeSet<IpAddr>> {
     let addresses = Rtnl::open()?.addresses()?;
     Ok(addresses.iter().map(|a| a.prefix.addr).collect())
 }

@@ -1,26 +1,27 @@
 //! The daemon, `tcpcheck watch`.
 //!
-//! [`start`] sets it up, `event_loop` runs it, and [`apply_changes`] carries out the decisions of the monitor. Each of the other
-//! modules handles one kind of event or connects one feature to the event loop.
+//! [`start`] sets it up, and `event_loop` runs it. Events only change the monitor or the running table. The `cycle` then
+//! does the rest: it `adopt`s other programs' edits, plans, and writes. `requests`, [`reload`]
+//! and `shutdown` handle the other events. Each remaining module is a part of the daemon that owns its state.
 
-pub(crate) mod adopt_manual_edits;
-pub(crate) mod apply_changes;
+mod adopt;
 pub(crate) mod args;
-mod check_outcomes;
-mod control_requests;
+mod checks;
+mod cycle;
+mod debounce;
 mod drains;
 pub(crate) mod dry_run;
 mod event_loop;
-pub(crate) mod local_addresses;
+mod local_addresses;
 pub(crate) mod reload;
+mod requests;
 mod rules;
 mod save_and_restore;
 mod scale_out;
 pub(crate) mod served_vips_file;
 mod shutdown;
+mod source;
 pub(crate) mod start;
-mod systemd_status;
-mod validate_options;
 
 pub(crate) use event_loop::Daemon;
-use event_loop::{ADDRESSES, RELAYS, RETRY_DELAY, RULES_FILE};
+use event_loop::{ADDRESSES, NAMES, RELAYS, RETRY_DELAY, ROLL, RULES_FILE};

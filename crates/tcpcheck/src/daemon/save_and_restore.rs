@@ -1,26 +1,27 @@
 //! When the daemon saves its state, and which parts of the saved state apply after a restart. The format is in
-//! `table::state_file`.
+//! [`crate::kernel::state_file`].
 
 use std::io;
+use std::path::PathBuf;
 
+use anyhow::{anyhow, ensure};
 use log::Level;
 use lvs_core::conf::Config;
 use lvs_core::ipvs::table::Table;
-
-use anyhow::{anyhow, ensure};
-use lvs_core::sys::clock;
+use lvs_core::runtime::ownership::service_owner::ServiceOwner;
 use lvs_core::sys::run_dir;
 use lvs_core::time::Time;
 
-use super::{Daemon, RETRY_DELAY};
+use super::RETRY_DELAY;
 use crate::config::run_file;
 use crate::daemon::args::WatchArgs;
 use crate::drain::drain_file::DrainFile;
 use crate::drain::drain_list::DrainList;
+use crate::kernel::backup_only::handover_may_zero_weights;
+use crate::kernel::state_file;
+use crate::kernel::state_file::{DaemonState, HostChanges};
 use crate::log_lines::{LogLines, shortened};
-use crate::monitor::SavedState;
-use crate::table::backup_only::handover_may_zero_weights;
-use crate::table::state_file::{self, DaemonState, HostChanges};
+use crate::monitor::{Monitor, SavedState};
 
 /// Loads the state file of the previous daemon with the same `place`, the number that distinguishes the daemons of a
 /// network namespace. Returns the state that still applies, with log messages.
@@ -70,75 +71,104 @@ pub(super) fn load_saved_state(
     Ok((saved_state, notes))
 }
 
-impl Daemon {
-    /// Adds the daemon's options to the monitor's part of the state file.
-    pub(super) fn state_with(&self, saved_state: SavedState) -> DaemonState {
-        let config = state_file::full_path(&self.args.config);
-        DaemonState { saved_state, config, checks: self.args.checks.clone() }
+/// The daemon's state file. Without `--ipvs`, there is none.
+pub(super) struct StateFile {
+    path: Option<PathBuf>,
+    /// When to repeat a failed write.
+    retry: Option<Time>,
+}
+
+impl StateFile {
+    pub(super) fn new(place: Option<usize>) -> io::Result<Self> {
+        Ok(Self { path: place.map(|place| run_file(place, ".json")).transpose()?, retry: None })
     }
 
-    /// Writes the state file with this drain list. The error explains what a restart would lose.
-    pub(super) fn write_state(&self, drains: &DrainList) -> anyhow::Result<()> {
-        let Some(table) = &self.table else { return Ok(()) };
-        let announced = self.announcer.as_ref().map(|a| a.interface.clone());
-        let host_changes = HostChanges { announced, sync_id: self.sync.sync_id() };
-        let state = self.state_with(SavedState { drains: drains.clone(), ..self.monitor.saved_state() });
-        state_file::save(&table.state_file, state, host_changes).map_err(|e| {
+    /// Returns when [`Self::save`] must be repeated.
+    pub(super) fn deadline(&self) -> Option<Time> {
+        self.retry
+    }
+
+    /// Returns true if the file must be created again. After a failure, that waits for the retry, because on a full disk
+    /// each write deletes its temporary file.
+    pub(super) fn is_missing(&self) -> bool {
+        self.retry.is_none() && self.path.as_ref().is_some_and(|path| !path.exists())
+    }
+
+    /// Returns what the previous daemon has left outside the table.
+    pub(super) fn host_changes(&self) -> HostChanges {
+        self.path.as_deref().map(state_file::host_changes).unwrap_or_default()
+    }
+
+    /// Writes the file with this drain list. The error explains what a restart would lose.
+    pub(super) fn write(
+        &self,
+        monitor: &Monitor,
+        drains: &DrainList,
+        args: &WatchArgs,
+        host_changes: HostChanges,
+    ) -> anyhow::Result<()> {
+        let Some(path) = &self.path else { return Ok(()) };
+        let state = with_options(SavedState { drains: drains.clone(), ..monitor.saved_state() }, args);
+        state_file::save(path, state, host_changes).map_err(|e| {
             anyhow!(
                 "{}: {e}; a restart would forget which services tcpcheck owns and which servers are drained",
-                table.state_file.display()
+                path.display()
             )
         })
     }
 
-    /// Records the owned services in the lock file, if /run was full when they were claimed.
-    fn record_claim(&self) -> anyhow::Result<()> {
-        let Some(table) = self.table.as_ref().filter(|table| !table.owner.is_recorded()) else {
-            return Ok(());
-        };
-        table.owner.change(self.monitor.all_keys().collect())?;
-        ensure!(
-            table.owner.is_recorded(),
-            "{} is full; no other tcpcheck can start until there is space",
-            run_dir::LVS.path().display()
-        );
-        Ok(())
-    }
-
-    /// Writes the state file and schedules a retry on failure. Only the first of consecutive errors is logged.
-    pub(super) fn save_state(&mut self, now: Time) {
-        let result = self.write_state(self.monitor.drains()).and_then(|()| self.record_claim());
-        let failed = self.state_retry.take().is_some();
-        match result {
+    /// Writes the file and schedules a retry on failure. Only the first of consecutive errors is logged.
+    pub(super) fn save(
+        &mut self,
+        monitor: &Monitor,
+        args: &WatchArgs,
+        host_changes: HostChanges,
+        owner: &ServiceOwner,
+        now: Time,
+    ) {
+        let written = self.write(monitor, monitor.drains(), args, host_changes);
+        let failed = self.retry.take().is_some();
+        match written.and_then(|()| record_claim(owner, monitor)) {
             Ok(()) if failed => log::info!("the state file can be written again"),
             Ok(()) => {}
             Err(why) => {
                 if !failed {
                     log::error!("{why}");
                 }
-                self.state_retry = Some(now + RETRY_DELAY);
+                self.retry = Some(now + RETRY_DELAY);
             }
         }
     }
 
-    /// Recreates deleted files in /run/lvs. Without the lock file, a second daemon could claim the same services.
-    pub(super) fn restore_files(&mut self) {
-        let Some(table) = &mut self.table else { return };
-        if let Err(e) = table.owner.renew(self.monitor.all_keys().collect()) {
-            log::error!("the daemon's lock file was deleted and cannot be recreated: {e}");
+    /// Saves an empty list of owned services after the table has been cleared, so that the next start removes none.
+    pub(super) fn save_without_services(&self, monitor: &Monitor, args: &WatchArgs) {
+        let Some(path) = &self.path else { return };
+        let SavedState { drains, mut edits, .. } = monitor.saved_state();
+        if !args.compatibility().manual_edits_outlast_table() {
+            edits.clear();
         }
-        table.writer().sysctls.restore_files();
-        if let Some(rules) = &mut self.rules {
-            rules.restore_files();
+
+        let state = with_options(SavedState { drains, edits, ..SavedState::default() }, args);
+        if let Err(e) = state_file::save(path, state, HostChanges::default()) {
+            log::error!("{}: {e}", path.display());
         }
-        if let Some(sharing) = &mut self.sharing {
-            sharing.relays.listen();
-        }
-        let now = clock::now();
-        // After a failure, wait for the scheduled retry. On a full disk each write deletes its temporary file, which leads here.
-        if self.state_retry.is_none() && !table.state_file.exists() {
-            self.save_state(now);
-        }
-        self.served.forget_missing(self.served_path(), now);
     }
+}
+
+/// Adds the daemon's options to the monitor's part of the state file.
+fn with_options(saved_state: SavedState, args: &WatchArgs) -> DaemonState {
+    DaemonState { saved_state, config: state_file::full_path(&args.config), checks: args.checks.clone() }
+}
+
+/// Records the owned services in the lock file, if /run was full when they were claimed.
+fn record_claim(owner: &ServiceOwner, monitor: &Monitor) -> anyhow::Result<()> {
+    if !owner.is_recorded() {
+        owner.change(monitor.all_keys().collect())?;
+    }
+    ensure!(
+        owner.is_recorded(),
+        "{} is full; no other tcpcheck can start until there is space",
+        run_dir::LVS.path().display()
+    );
+    Ok(())
 }

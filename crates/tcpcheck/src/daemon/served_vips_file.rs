@@ -12,25 +12,38 @@ use lvs_core::sys::file::{self, replace_run_file};
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::VipReport;
 
-use super::{Daemon, RETRY_DELAY};
+use super::RETRY_DELAY;
+use crate::kernel::Kernel;
+use crate::monitor::Monitor;
+use crate::rules::Rules;
 
 /// How often the file's modification time is updated, so that vrrpd can see that the daemon is alive.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The file that tells vrrpd which VIPs are served.
-#[derive(Default)]
-pub(crate) struct ServedFile {
+pub(super) struct ServedFile {
+    /// The number that distinguishes the daemons of a network namespace. Each has its own file.
+    place: usize,
     /// The contents that were last written.
     written: VipReport,
     /// When to rewrite or touch the file next.
-    pub due: Option<Time>,
+    due: Option<Time>,
     failed: bool,
 }
 
 impl ServedFile {
+    pub(super) fn new(place: Option<usize>) -> Self {
+        Self { place: place.unwrap_or(1), written: VipReport::default(), due: None, failed: false }
+    }
+
+    /// Returns when [`Self::publish`] must run even without a change.
+    pub(super) fn deadline(&self) -> Option<Time> {
+        self.due
+    }
+
     /// Writes the file if its contents changed, and touches it otherwise. Only the first of consecutive errors is logged.
-    fn write(&mut self, path: io::Result<PathBuf>, report: VipReport, now: Time) {
-        let result = path.and_then(|path| {
+    fn write(&mut self, report: VipReport, now: Time) {
+        let result = self.path().and_then(|path| {
             if self.written == report {
                 // The file is not created until there is a service.
                 return if report.served.is_empty() {
@@ -53,8 +66,8 @@ impl ServedFile {
     }
 
     /// Schedules a rewrite if the file has been deleted.
-    pub(super) fn forget_missing(&mut self, path: io::Result<PathBuf>, now: Time) {
-        if path.is_ok_and(|path| !path.exists()) {
+    pub(super) fn forget_missing(&mut self, now: Time) {
+        if self.path().is_ok_and(|path| !path.exists()) {
             self.written = VipReport::default();
             // After a failure, a retry is already scheduled.
             if !self.failed {
@@ -62,40 +75,43 @@ impl ServedFile {
             }
         }
     }
-}
 
-impl Daemon {
     /// Updates the file of served VIPs. A VIP is served if one of its services has its quorum and is in the kernel.
     ///
     /// A server that a roll has drained counts while it is up. The other director knows nothing of the roll, and would give
     /// clients to that server in the middle of its update.
-    pub(super) fn publish_served(&mut self, now: Time) {
-        let Some(table) = &self.table else { return };
+    pub(super) fn publish(
+        &mut self,
+        monitor: &Monitor,
+        kernel: &Kernel,
+        rules: Option<&mut Rules>,
+        is_by_vip: bool,
+        now: Time,
+    ) {
         let mut report = VipReport::default();
         // vrrpd ignores a VIP that is not listed, and would take it from a director that serves it.
-        if let Some(rules) = &mut self.rules {
-            let skipped = rules.skipped_services(|key| table.has(key));
+        if let Some(rules) = rules {
+            let skipped = rules.skipped_services(|key| kernel.has(key));
             report.served.extend(skipped.iter().filter_map(vip).map(|vip| (vip, false)));
         }
-        for service in self.monitor.services() {
-            let has_quorum = !service.is_overloaded() && self.monitor.has_quorum_apart_from_rolls(service);
-            let is_unchecked = !has_quorum && self.monitor.has_unchecked_server(service);
+        for service in monitor.services() {
+            let has_quorum = !service.is_overloaded() && monitor.has_quorum_apart_from_rolls(service);
+            let is_unchecked = !has_quorum && monitor.has_unchecked_server(service);
             for key in service.keys() {
                 let Some(vip) = vip(key) else { continue };
                 // The kernel refuses an unknown scheduler. With `--by-vip`, a service is added only after its VIP.
-                let is_loaded = table.has(key) || self.local_vips.is_some();
+                let is_loaded = kernel.has(key) || is_by_vip;
                 *report.served.entry(vip).or_default() |= is_loaded && has_quorum;
                 if is_loaded && is_unchecked {
                     report.unchecked.insert(vip);
                 }
             }
         }
-        self.served.write(self.served_path(), report, now);
+        self.write(report, now);
     }
 
-    /// Returns the path of this daemon's file. Each daemon in a network namespace has its own.
-    pub(super) fn served_path(&self) -> io::Result<PathBuf> {
-        let place = self.table.as_ref().map_or(1, |table| table.owner.place);
+    fn path(&self) -> io::Result<PathBuf> {
+        let place = self.place;
         table_owner::served_file().map(|first| match place {
             1 => first,
             _ => first.with_extension(place.to_string()),
@@ -103,9 +119,9 @@ impl Daemon {
     }
 
     /// Marks all VIPs as not served, after the table has been cleared.
-    pub(super) fn publish_nothing_served(&mut self, now: Time) {
-        let served = self.served.written.served.keys().map(|vip| (*vip, false)).collect();
-        self.served.write(self.served_path(), VipReport { served, ..VipReport::default() }, now);
+    pub(super) fn publish_nothing(&mut self, now: Time) {
+        let served = self.written.served.keys().map(|vip| (*vip, false)).collect();
+        self.write(VipReport { served, ..VipReport::default() }, now);
     }
 }
 

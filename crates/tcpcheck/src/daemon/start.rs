@@ -19,7 +19,6 @@ use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::runtime::ownership::service_owner::{self, ServiceOwner, ServiceOwnerError};
 use lvs_core::runtime::ownership::table_owner::OwnerError;
 use lvs_core::sys::clock::sleep;
-use lvs_core::sys::kernel_version::KernelVersion;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::process::{memory, sched_mlock};
@@ -35,6 +34,8 @@ use lvs_protocol::sysctl_command::set_permanently;
 use super::args::WatchArgs;
 use super::rules::retry_names::NameRetry;
 use super::save_and_restore::load_saved_state;
+use super::scale_out::announcement;
+use super::source::Source;
 use super::{Daemon, dry_run};
 use crate::allowed_scripts::Programs;
 use crate::checks::via_vip;
@@ -42,6 +43,9 @@ use crate::config::options::Via;
 use crate::config::{notices, reserve_services_for_bad_rules, run_file};
 use crate::drain::drain_file::DrainFile;
 use crate::error::UsageError;
+use crate::kernel::Kernel;
+use crate::kernel::backup_only::disable_forwarding_until_master;
+use crate::kernel::state_file;
 use crate::log_lines::{log_all, print_all, shortened};
 use crate::monitor::Monitor;
 use crate::monitor::service::manual_edits::detect::ServerEdits;
@@ -49,12 +53,6 @@ use crate::notify::Notifications;
 use crate::notify::events_output::EventOutput;
 use crate::rules::{self, HostServices, Rules};
 use crate::scale_out::by_vip::LocalVips;
-use crate::scale_out::mh_order::sort_mh_servers;
-use crate::sysctls::pause;
-use crate::table::Writer;
-use crate::table::backup_only::disable_forwarding_until_master;
-use crate::table::reconcile::Reconciler;
-use crate::table::{KernelTable, state_file, zero_before_delete};
 
 /// Runs `tcpcheck watch` and returns 0 after a normal stop. Fails on invalid arguments or files, and on system errors.
 pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
@@ -122,7 +120,11 @@ fn load(args: &WatchArgs) -> anyhow::Result<(Option<Rules>, Parsed)> {
         let claim = store.claim().map_err(explain)?;
         let claim = claim
             .context("another 'tcpcheck watch --rules' runs here; add your services to it with ipvsctl")?;
-        let (rules, parsed, notes) = Rules::start(store, claim, settings, &read_host_services())?;
+        // An error recurs, and is reported, when the table is opened.
+        let read_kernel =
+            || Client::open().ok().and_then(|mut client| client.read().ok()).unwrap_or_default();
+        let (rules, parsed, notes) =
+            Rules::start(store, claim, settings, &read_host_services(), read_kernel)?;
         print_all(&notes);
         (Some(rules), parsed)
     };
@@ -194,25 +196,25 @@ fn watch(
     let (monitor, commands) = Monitor::start(config, args.options(), saved_state, &found, seed, now);
 
     let notify = Notifications::new(EventOutput::open(args.events, args.ipvs)?, args.ipvs)?;
-    let mut daemon = Daemon::new(monitor, table, rules, notify, args.clone(), seed)?;
-    (daemon.loaded_config, daemon.known_findings, daemon.dump_files) = (Some(loaded), findings, dump_files);
-    daemon.running_options = RunningOptions::of_this_process(WatchArgs::DAEMON, args.compatibility());
+    let options = RunningOptions::of_this_process(WatchArgs::DAEMON, args.compatibility());
+    let source = Source { options, loaded: Some(loaded), findings, dump_files, ..Source::new(args.clone()) };
+    let mut daemon = Daemon::new(monitor, table, rules, notify, source, seed)?;
     if has_bad_rules {
         daemon.name_retry = NameRetry::Due(now);
     }
     daemon.set_programs(programs);
-    daemon.execute(commands);
+    daemon.checks.execute(commands, &daemon.monitor);
 
     let status = daemon.run();
     if args.ipvs && args.compatibility().daemons_run_lifecycle_scripts() {
-        LifecycleScripts::new(daemon.config(), Tool::Tcpcheck).run_shutdown();
+        LifecycleScripts::new(daemon.monitor.config(), Tool::Tcpcheck).run_shutdown();
     }
     log::logger().flush();
     Ok(status?)
 }
 
 /// Claims the configured services, and returns the kernel's table with its current contents.
-fn open_table(args: &WatchArgs, config: &Config) -> anyhow::Result<(KernelTable, Table)> {
+fn open_table(args: &WatchArgs, config: &Config) -> anyhow::Result<(Kernel, Table)> {
     let mut client = Client::open()?;
     let (owner, found) = claim_and_read(&mut client, || {
         let owner = claim(args, config)?;
@@ -222,24 +224,9 @@ fn open_table(args: &WatchArgs, config: &Config) -> anyhow::Result<(KernelTable,
         Ok(owner)
     })?;
     disable_forwarding_until_master(config, &mut client);
-    // The previous daemon may have been killed while it sorted servers.
-    pause::end_pause();
 
-    let mut writer = Writer::new(client, run_file(owner.place, ".servers")?);
-    if args.announce.is_some() {
-        let ops = sort_mh_servers(&mut writer.client, &found);
-        // If a server cannot be added again, the first resync restores it.
-        writer.apply(&ops);
-    }
-
-    let mut reconciler = Reconciler::new(writer, found.clone());
-    reconciler.zeroes_before_delete = zero_before_delete::is_needed(KernelVersion::running());
-    let state_file = run_file(owner.place, ".json")?;
-    let mut table = KernelTable::new(reconciler, owner, args.resync, state_file);
-    if args.rules.is_some() {
-        table.set_server_edits(ServerEdits::AllSettings);
-    }
-    Ok((table, found))
+    let edits = if args.rules.is_some() { ServerEdits::AllSettings } else { ServerEdits::Weight };
+    Ok((Kernel::new(client, owner, found.clone(), edits, args.resync, args.announce.is_some())?, found))
 }
 
 fn print_warnings(lines: &[String]) {
@@ -273,26 +260,20 @@ fn left_out(config: &Config) -> Vec<String> {
 impl Daemon {
     pub(super) fn start_up(&mut self) {
         let now = clock::now();
-        self.notify.configure(self.monitor.config());
-        self.args.metrics_listen.into_iter().for_each(|address| self.runtime.listen_for_metrics(address));
-        self.set_timeouts();
-        self.configure_sharing(now);
-        self.configure_sysctls(now);
-        self.watch_addresses(now);
-        self.begin_announcing();
-        self.defer_new_mh_services(now);
-        self.reconcile_sync_daemons();
-        self.log_removed_services();
-        self.apply_changes(now);
-        if let Some(table) = &mut self.table {
-            table.next_resync = now + table.interval;
+        if let Some(address) = self.source.args.metrics_listen {
+            self.runtime.listen_for_metrics(address);
         }
-        self.save_state(now);
+        announcement::clean_up(self.state_file.host_changes(), &self.monitor, self.announcement.as_mut());
+        self.configure_parts(now);
+        self.log_removed_services();
+        // The monitor has started from the table that was just read, so there is nothing to adopt.
+        self.write(now);
         if self.rules.as_mut().is_some_and(|rules| !rules.finish_start()) {
             self.runtime.request_reload(None);
         }
-        self.publish_checksums(now);
-        self.warn_about_sysctls();
+        if self.kernel.is_some() {
+            warn_about_sysctls(&self.monitor, self.source.args.by_vip);
+        }
         memory::trim();
         memory::drop_code_pages();
         let (checks, services) = (self.monitor.checks().count(), self.monitor.all_keys().count());
@@ -301,51 +282,54 @@ impl Daemon {
         self.update_systemd();
     }
 
-    /// Logs a warning if an IPVS sysctl would harm the clients of the configured services.
-    fn warn_about_sysctls(&self) {
-        let all = &self.monitor.config().virtual_servers;
-        let has_inhibit_on_failure =
-            all.iter().flat_map(|vs| &vs.real_servers).any(|s| *s.inhibit_on_failure);
-        let value = |name: &str| IpvsSysctl::from_short_name(name)?.admin_value();
-        // Include only the servers that matter here. A full copy would double the memory of the table.
-        let table = self.table.as_ref().map(|_| self.monitor.table_with(sysctl_advice::depends_on_servers));
-        let evaluate = if self.monitor.resets_connections() {
-            evaluate_with_reset_after
-        } else {
-            sysctl_advice::evaluate
-        };
-        let settings = table.map(|table| evaluate(&table, has_inhibit_on_failure, value));
-
-        let nodest = IpvsSysctl::ExpireNodestConn;
-        // Either value of expire_nodest_conn harms some clients, so the choice is left to the site.
-        let (choices, others): (Vec<_>, Vec<_>) =
-            settings.into_iter().flatten().partition(|setting| setting.name == nodest.short_name());
-
-        let layout = Layout { has_by_vip: self.args.by_vip, ..Layout::default() };
-        if choices.iter().any(|setting| setting.advised.is_some()) && nodest.is_safe_in(layout) {
-            if self.monitor.is_quiescent() {
-                log::warn!(
-                    "{nodest} is 0, but --quiescent needs 1: a client that reuses the port of a closed connection \
-                     still reaches a failed server; run: {}",
-                    set_permanently(nodest.name(), 1)
-                );
-            } else if has_inhibit_on_failure {
-                log::info!(
-                    "{nodest} is 0, but inhibit_on_failure works better with 1; see 'ipvsctl settings'"
-                );
-            }
-        }
-        if let Some(line) = others.iter().find_map(Setting::warning) {
-            log::warn!("{line}");
-        }
-    }
-
     /// Logs the services that startup removes because they left the configuration while the daemon was stopped.
     fn log_removed_services(&self) {
-        if self.table.is_some() {
+        if self.kernel.is_some() {
             let lines = self.monitor.leaving().map(|key| format!("{key}: no longer in the file, removed"));
             shortened(lines.collect()).for_each(|line| log::info!("{line}"));
         }
+    }
+}
+
+/// Logs a warning if an IPVS sysctl would harm the clients of the configured services.
+fn warn_about_sysctls(monitor: &Monitor, has_by_vip: bool) {
+    let all = &monitor.config().virtual_servers;
+    let has_inhibit_on_failure = all.iter().flat_map(|vs| &vs.real_servers).any(|s| *s.inhibit_on_failure);
+    let value = |name: &str| IpvsSysctl::from_short_name(name)?.admin_value();
+    let mut table = Table::default();
+    for (vs, key) in monitor.services().iter().flat_map(|s| s.keys().iter().map(|key| (s.config(), key))) {
+        // Include only the servers that matter here. A full copy would double the memory of the table.
+        let has_servers = sysctl_advice::depends_on_servers(key, &desired::service(vs, key.family()));
+        let servers = vs.real_servers.iter().filter(|_| has_servers);
+        let servers = servers.map(|real| (real, desired::server(real, *real.weight)));
+        table.services.insert(*key, desired::entry(vs, key, servers, None));
+    }
+    let evaluate = if monitor.options().resets_connections() {
+        evaluate_with_reset_after
+    } else {
+        sysctl_advice::evaluate
+    };
+    let settings = evaluate(&table, has_inhibit_on_failure, value);
+
+    let nodest = IpvsSysctl::ExpireNodestConn;
+    // Either value of expire_nodest_conn harms some clients, so the choice is left to the site.
+    let (choices, others): (Vec<_>, Vec<_>) =
+        settings.into_iter().partition(|setting| setting.name == nodest.short_name());
+
+    let layout = Layout { has_by_vip, ..Layout::default() };
+    if choices.iter().any(|setting| setting.advised.is_some()) && nodest.is_safe_in(layout) {
+        if monitor.options().quiesces() {
+            log::warn!(
+                "{nodest} is 0, but --quiescent needs 1: a client that reuses the port of a closed connection \
+                     still reaches a failed server; run: {}",
+                set_permanently(nodest.name(), 1)
+            );
+        } else if has_inhibit_on_failure {
+            log::info!("{nodest} is 0, but inhibit_on_failure works better with 1; see 'ipvsctl settings'");
+        }
+    }
+    if let Some(line) = others.iter().find_map(Setting::warning) {
+        log::warn!("{line}");
     }
 }
 

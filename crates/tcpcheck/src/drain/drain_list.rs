@@ -335,7 +335,8 @@ fn set_membership(set: &mut BTreeSet<Drained>, server: Drained, is_member: bool)
     }
 }
 
-fn selects(entries: &BTreeSet<Drained>, endpoint: Endpoint) -> bool {
+/// Returns true if one of the entries selects a real server.
+pub(crate) fn selects(entries: &BTreeSet<Drained>, endpoint: Endpoint) -> bool {
     entries.contains(&Drained::Server(endpoint)) || entries.contains(&Drained::Host(endpoint.addr))
 }
 

@@ -2,9 +2,6 @@
 //!
 //! The daemon destructures these types without `..`, so a new effect does not compile until it is handled.
 
-use std::collections::BTreeSet;
-
-use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::time::Time;
 
 use crate::config::build_checks::ServerId;
@@ -26,8 +23,8 @@ pub(crate) struct OutcomeEffects {
 /// a notify script sees the table that its event describes.
 #[derive(Debug)]
 pub(crate) struct Changes {
-    /// The desired state of the services that have changed, and the services to remove. `None` if there are neither.
-    pub services: Option<(Table, BTreeSet<ServiceKey>)>,
+    /// The indexes of the virtual servers that have changed.
+    pub services: Vec<u32>,
     /// True if the state file must be written.
     pub is_unsaved: bool,
     pub reports: Reports,
@@ -40,6 +37,4 @@ pub(crate) struct Reports {
     /// because thousands of lines would trigger the journal's rate limit.
     pub first_passes: Vec<ServerId>,
     pub events: Vec<Event>,
-    /// The log lines about the grace periods of `--reset-after` that have ended.
-    pub reset_notes: Vec<String>,
 }

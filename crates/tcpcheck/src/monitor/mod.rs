@@ -1,6 +1,6 @@
-//! Tracks the health of every real server, and derives the desired table and the events from it.
+//! Tracks the health of every real server, and derives the events from it. [`crate::plan`] derives the table.
 //!
-//! The monitor does no I/O. `observe` records check outcomes, and `settle` derives the desired services. Both return
+//! The monitor does no I/O. `observe` records check outcomes, and `settle` updates the services. Both return
 //! their `effects` for the daemon to perform.
 //! An outcome passes through three stages: `check`, `server` and `service`. `lifecycle` starts and reloads all three.
 

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use lvs_core::conf::Config;
 use lvs_core::conf::model::{BfdSession, TrackFile};
@@ -19,18 +18,16 @@ use crate::checks::response_times::ResponseTimes;
 use crate::checks::up_down_state::CheckState;
 use crate::checks::via_vip::VipTrust;
 use crate::config::build_checks::{CheckKey, ServerId};
-use crate::config::options::{FailOpen, FailurePolicy, Options};
-use crate::config::per_service::PerService;
+use crate::config::options::{FailurePolicy, Options};
 use crate::config::server_order::ServerOrder;
 use crate::config::service_names::name;
+use crate::config::zero_weight::StickyClients;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::check::attempts::Attempts;
 use crate::monitor::check::provisional_checks::SameCheck;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::server::slow_start;
 use crate::monitor::service::deferred_mh_services::DeferredServices;
-use crate::monitor::service::divert_suspects::StickyPolicy;
-use crate::monitor::service::reset_timers::ResetTimers;
 use crate::monitor::service::services::Services;
 use crate::monitor::{MonitoredServer, MonitoredService};
 
@@ -63,7 +60,7 @@ pub(crate) struct MonitoredCheck {
     pub(super) response_times: Option<Box<ResponseTimes>>,
 }
 
-/// Tracks the health of all real servers and derives the desired IPVS table from it.
+/// Tracks the health of all real servers.
 #[derive(Default)]
 pub(crate) struct Monitor {
     pub(super) config: Arc<Config>,
@@ -75,7 +72,8 @@ pub(crate) struct Monitor {
     /// When the latest attempt of any check has finished.
     pub(super) last_outcome_at: Time,
     pub(super) drains: DrainList,
-    pub(super) sticky_policy: StickyPolicy,
+    /// True if the admin is known to leave `expire_quiescent_template` off. It is read only while there are suspects.
+    pub(super) keeps_bound_clients: bool,
     /// The virtual servers that had an overdue real server when they were last settled.
     pub(super) overdue_services: BTreeSet<u32>,
     /// True if the manual edits, kept servers or blocked probes of a virtual server have changed since the state file was written.
@@ -87,7 +85,6 @@ pub(crate) struct Monitor {
     /// The events that the next `settle` returns.
     pub(super) events: Vec<Event>,
     pub(super) slow_starts: slow_start::SlowStarts,
-    pub(super) reset_timers: ResetTimers,
     pub(super) latencies: Histogram,
     /// The number of failed attempts since startup, including those of removed checks.
     pub(super) failures: u64,
@@ -104,19 +101,14 @@ impl Monitor {
         &self.config
     }
 
-    /// Returns true if a failed server of any service gets weight 0, at least for a time.
-    pub(crate) fn is_quiescent(&self) -> bool {
-        self.options.quiesces()
+    pub(crate) fn options(&self) -> &Options {
+        &self.options
     }
 
-    /// Returns true with `--reset-after`.
-    pub(crate) fn resets_connections(&self) -> bool {
-        self.options.resets_connections()
-    }
-
-    /// Returns true if a failed server whose own weight is 0 stays in the table.
-    pub(crate) fn parks_idle_servers(&self) -> bool {
-        self.options.parks_idle_servers
+    /// Returns true if `--reset-after` moves the sticky clients of a failed server in any service.
+    pub(crate) fn moves_sticky_clients(&self) -> bool {
+        let mut sticky = self.services().iter().filter(|service| service.config().persistence.is_some());
+        sticky.any(|service| self.failure_policy(service).sticky_clients() == StickyClients::Move)
     }
 
     /// Returns what the options do with a failed server of this virtual server.
@@ -124,25 +116,16 @@ impl Monitor {
         self.options.failure_policy(service.keys())
     }
 
-    /// Changes `--reset-after`. The reload that follows applies it to all services.
-    pub(crate) fn set_reset_after(&mut self, times: PerService<Duration>) {
-        self.options.reset_after = times;
+    /// Takes over the options that a reload can change. The reload that follows applies them to all services.
+    pub(crate) fn set_options(&mut self, options: Options) {
+        let Options { reset_after, has_default_reset, suspect_after, fail_open, .. } = options;
+        self.options =
+            Options { reset_after, has_default_reset, suspect_after, fail_open, ..self.options.clone() };
     }
 
-    /// Advances the slow starts and the timers of `--reset-after`.
-    pub(crate) fn tick(&mut self, now: Time) {
-        self.advance_slow_starts(now);
-        self.advance_reset_timers(now);
-    }
-
-    /// Returns when [`Self::tick`] should run next.
+    /// Returns when [`Self::advance_slow_starts`] should run next.
     pub(crate) fn deadline(&self) -> Option<Time> {
-        [self.slow_starts.deadline(), self.reset_timers.deadline()].into_iter().flatten().min()
-    }
-
-    /// Turns `--fail-open` on or off. The reload that follows applies it to all services.
-    pub(crate) fn set_fail_open(&mut self, fail_open: FailOpen) {
-        self.options.fail_open = fail_open;
+        self.slow_starts.deadline()
     }
 
     /// Returns the virtual servers, in configuration order.

@@ -23,7 +23,6 @@ use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::{Config, Env, NoFiles, Severity, parse};
-use lvs_core::ipvs::plan::{Scope, diff, step};
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::ipvs::table::{Server as Entry, ServiceFlags, Table};
 use lvs_core::time::Time;
@@ -33,7 +32,7 @@ use super::*;
 use crate::checks::Task;
 use crate::checks::hold_down::HoldDown;
 use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
-use crate::commands::status_plain::render;
+use crate::commands::status::plain::render;
 use crate::config::build_checks::{ServerId, configured_checks};
 use crate::config::options::Options;
 use crate::config::service_names::name;
@@ -41,6 +40,7 @@ use crate::control::entries::format_entries;
 use crate::control::status_json::snapshot;
 use crate::drain::drain_list::DrainList;
 use crate::passive::connection_counts::Counts;
+use crate::plan::tests::fixture::{Cycle, FakeKernel};
 
 pub(crate) fn config(text: &str) -> Config {
     let (config, findings) = parse("test.conf", text.as_bytes(), &mut NoFiles, &Env::default());
@@ -74,11 +74,9 @@ fn pair(more: &str) -> String {
 /// A monitor with a simulated IPVS table and a log of its events.
 struct Fixture {
     monitor: Monitor,
-    table: Table,
+    cycle: Cycle,
     now: Time,
     log: Vec<String>,
-    /// The number of operations on the table so far.
-    writes: usize,
     probe_warnings: Vec<String>,
     /// True once the monitor has requested a write of the state file.
     is_unsaved: bool,
@@ -88,10 +86,9 @@ impl Fixture {
     fn unsettled(monitor: Monitor, table: Table, now: Time) -> Self {
         Self {
             monitor,
-            table,
+            cycle: Cycle::new(FakeKernel::new(table)),
             now,
             log: Vec::new(),
-            writes: 0,
             probe_warnings: Vec::new(),
             is_unsaved: false,
         }
@@ -109,16 +106,14 @@ impl Fixture {
         Self::start(text, &Table::default(), Options::default())
     }
 
+    fn table(&self) -> &Table {
+        self.cycle.reconciler.table()
+    }
+
     fn flush(&mut self) {
         let changes = self.monitor.settle();
-        if let Some((want, gone)) = changes.services {
-            let keys = want.services.keys().chain(&gone);
-            let now = keys.filter_map(|k| self.table.services.get(k).map(|e| (*k, e.clone()))).collect();
-            for op in diff(&Table { services: now }, &want, &Scope::Services(gone.clone())) {
-                assert!(step(&mut self.table, &op), "refused: {op}");
-                self.writes += 1;
-            }
-        }
+        let refused = self.cycle.run(&mut self.monitor, changes.services, self.now);
+        assert!(refused.is_empty(), "{refused:?}");
         self.is_unsaved |= changes.is_unsaved;
         self.log.extend(changes.reports.events.iter().map(ToString::to_string));
     }
@@ -179,7 +174,7 @@ impl Fixture {
     /// Lists the servers of a service by the last byte of their addresses, with the weight unless it is 1.
     fn servers(&self, port: u16) -> String {
         let key = ServiceKey::tcp(std::net::Ipv4Addr::new(10, 0, 0, 100), port);
-        let Some(entry) = self.table.services.get(&key) else { return "no service".to_owned() };
+        let Some(entry) = self.table().services.get(&key) else { return "no service".to_owned() };
         let word = |(e, s): (&Endpoint, &Entry)| {
             let name = e.addr.to_string().rsplit('.').next().unwrap().to_owned();
             if s.weight == 1 { name } else { format!("{name}={}", s.weight) }

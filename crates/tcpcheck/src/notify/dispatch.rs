@@ -133,7 +133,7 @@ impl Notifications {
     ) {
         if let Some(out) = &mut self.stdout {
             let (want, gone) = changed.unwrap_or_default();
-            out.print_table(want, &gone, whole);
+            out.print_table(want, gone, whole);
         }
     }
 

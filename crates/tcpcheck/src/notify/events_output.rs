@@ -12,8 +12,10 @@ use lvs_core::sys::output::stdout;
 use serde::Serialize;
 
 use crate::checks::outcome::Reason;
+use crate::config::server_order::ServerOrder;
+use crate::kernel::reconcile::{Order, Reconciler};
 use crate::monitor::event::{Event, EventKind, seconds};
-use crate::table::reconcile::Reconciler;
+use crate::plan::table::WantedTable;
 
 /// The output format of `--events`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -78,12 +80,13 @@ impl EventOutput {
     pub(crate) fn print_table(
         &mut self,
         part: Table,
-        gone: &BTreeSet<ServiceKey>,
+        gone: BTreeSet<ServiceKey>,
         whole: impl FnOnce() -> Table,
     ) {
         if let Self::Rules { reconciler, incomplete, .. } = self {
-            let (_, refused) = reconciler.apply(if *incomplete { whole() } else { part }, gone);
-            *incomplete = !refused.is_empty();
+            let services = if *incomplete { whole() } else { part };
+            let wanted = WantedTable { services, gone, ..WantedTable::default() };
+            *incomplete = !reconciler.apply(wanted, Order::Appended(&ServerOrder::default())).is_empty();
         }
     }
 }

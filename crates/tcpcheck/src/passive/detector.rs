@@ -29,7 +29,6 @@ use crate::passive::half_open;
 use crate::passive::sampling_rate::SamplingRate;
 use crate::passive::stall_detection::Stall;
 use crate::passive::witness::{self, MAX_WITNESSES};
-use crate::sysctls::roll;
 
 /// How many check numbers after those of the regular checks belong to the fast probes and their witnesses.
 pub(crate) const ENGINE_NUMBERS: usize = MAX_SERIES * (1 + MAX_WITNESSES);
@@ -115,12 +114,9 @@ impl Detector {
     pub(crate) fn tick(&mut self, monitor: &mut Monitor, engine: &mut Engine, now: Time) {
         if self.next_sample <= now {
             self.sample(monitor);
-            // A roll changes the sysctl, possibly during a diversion.
+            // The admin may change the sysctl during a diversion.
             if self.series.iter().any(Option::is_some) || monitor.has_overdue_server() {
                 monitor.set_keeps_bound_clients(keeps_bound_clients());
-            }
-            if monitor.has_overdue_server() {
-                monitor.set_has_roll(roll::may_be_running());
             }
         }
         report_waits(monitor, engine, now);
@@ -414,13 +410,12 @@ fn report_waits(monitor: &mut Monitor, engine: &mut Engine, now: Time) {
     }
     if has_new_suspect {
         monitor.set_keeps_bound_clients(keeps_bound_clients());
-        monitor.set_has_roll(roll::may_be_running());
     }
 }
 
-/// Returns true if the kernel certainly keeps persistent clients on a server with weight 0.
+/// Returns true if weight 0 certainly moves no sticky client. While the daemon borrows the sysctl, its plan sees to that.
 fn keeps_bound_clients() -> bool {
-    IpvsSysctl::ExpireQuiescentTemplate.is_off()
+    IpvsSysctl::ExpireQuiescentTemplate.admin_value() == Some(0)
 }
 
 /// Returns true if a sync daemon sends this director's connections to the others, whoever has started it.

@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use lvs_core::conf::Parsed;
-use lvs_core::ipvs::plan::{Op, step};
-use lvs_core::ipvs::table::{Server, ServiceKey, Table};
+use lvs_core::ipvs::plan::step;
+use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::rule::NoNames;
 use lvs_core::table_file::TableFile;
 use lvs_core::time::Time;
 use lvs_protocol::running_table::{Access, Save};
 
 use super::Rules;
+use super::outside_edits::{OutsideEdits, may_come_from_ipvsctl};
 
 /// The minimum time for which the edits of a script are collected before they are applied together. It is also the time after
 /// which the daemon tries again to get the lock.
@@ -28,8 +29,6 @@ pub(super) struct EditSchedule {
     restore_due: Option<Time>,
     /// How long it took to apply the previous edits.
     apply_time: Duration,
-    /// True if a resync has adopted edits that the monitor does not have yet.
-    has_adopted: bool,
 }
 
 impl EditSchedule {
@@ -66,20 +65,37 @@ impl Rules {
         Ok(access)
     }
 
-    /// Reads the edits of ipvsctl, and returns the new configuration if there are any. A table that has stayed empty for
-    /// `restore_delay` since a `-C` is restored. `services_of_others` returns the services that other daemons own.
+    /// Returns true if ipvsctl has stored edits, or a cleared table must be restored.
+    pub(crate) fn has_stored_edits(&self, now: Time) -> bool {
+        self.replica.is_outdated() || self.schedule.restore_due.is_some_and(|due| due <= now)
+    }
+
+    /// Makes the stored edits due now. Returns false if there are none.
+    pub(crate) fn hurry_stored_edits(&mut self, now: Time) -> bool {
+        let has_edits = self.has_stored_edits(now);
+        if has_edits {
+            self.schedule.edits_due = Some(now);
+        }
+        has_edits
+    }
+
+    /// Records that nothing waits to be applied.
+    pub(crate) fn cancel_stored_edits(&mut self) {
+        self.schedule.edits_due = None;
+    }
+
+    /// Reads the edits of ipvsctl, and adds the `outside` ones that the kernel shows beside them. Returns the new
+    /// configuration.
+    ///
+    /// A table that has stayed empty for `restore_delay` since a `-C` is restored. `services_of_others` are those of other daemons.
     pub(crate) fn take_stored_edits(
         &mut self,
         access: &Access,
-        restore_delay: Duration,
-        services_of_others: impl FnOnce() -> BTreeSet<ServiceKey>,
+        outside: OutsideEdits<'_>,
+        (restore_delay, services_of_others): (Duration, BTreeSet<ServiceKey>),
         now: Time,
     ) -> Option<Parsed> {
-        self.schedule.edits_due = None;
         let is_restore_due = self.schedule.restore_due.is_some_and(|due| due <= now);
-        if !self.replica.is_outdated() && !is_restore_due {
-            return None;
-        }
         if let Err(e) = self.replica.refresh() {
             log::error!("{e}; replacing it with the last known table");
         }
@@ -92,10 +108,14 @@ impl Rules {
         }
         let restore_due = self.schedule.restore_due.unwrap_or(now + restore_delay);
         self.schedule.restore_due = running.is_cleared().then_some(restore_due);
+
         // `-C` and `-R` may have brought in the services of another tcpcheck.
-        let (mut table, others) = (running.table(), services_of_others());
-        table.services.retain(|key, _| !others.contains(key));
-        running.set_table(&table);
+        let mut table = running.table();
+        table.services.retain(|key, _| !services_of_others.contains(key));
+        let is_withheld = |key: &_, server| self.withheld.has_just_withheld(key, server, now);
+        let outside = outside.without(|op| may_come_from_ipvsctl(op, &table, is_withheld));
+        self.enter(outside, &mut table);
+        self.replica.change().set_table(&table);
         self.store_changes(access, now).then(|| self.config(TableFile::default()))
     }
 
@@ -104,34 +124,29 @@ impl Rules {
         self.settings.is_editable && !self.replica.is_outdated()
     }
 
-    /// Enters the edits that a resync found into the running table. Returns `want` with them, so that they are not reverted.
-    /// With `may_be_handover`, a weight of 0 is no edit.
-    pub(crate) fn adopt_outside_edits(
-        &mut self,
-        edits: &[Op],
-        want: &Table,
-        may_be_handover: bool,
-    ) -> Option<Table> {
-        if !self.accepts_outside_edits() {
-            return None;
+    /// Enters the edits of other programs into the running table, and stores it. Returns the new configuration if it has changed.
+    pub(crate) fn adopt(&mut self, access: &Access, outside: OutsideEdits<'_>, now: Time) -> Option<Parsed> {
+        let mut has_adopted = false;
+        if !outside.edits.is_empty() && self.accepts_outside_edits() {
+            let mut table = self.running().table();
+            has_adopted = self.enter(outside, &mut table) && self.replica.change().set_table(&table);
         }
-        // After the edit, the file would no longer be recognized as a save. This is rare enough to read it here.
-        self.replica.change().detect_save(&NoNames);
-        let (mut table, mut want) = (self.running().table(), want.clone());
-        for op in edits {
-            let Some(edit) = as_edit_of(&table, op, &want, may_be_handover) else { continue };
-            if step(&mut table, &edit) {
-                step(&mut want, op);
-            }
-        }
-        self.schedule.has_adopted = self.replica.change().set_table(&table);
-        self.schedule.has_adopted.then_some(want)
+        (self.store_changes(access, now) && has_adopted).then(|| self.config(TableFile::default()))
     }
 
-    /// Stores what has changed during a resync. Returns the new configuration if the resync has adopted edits.
-    pub(crate) fn finish_resync(&mut self, access: &Access, now: Time) -> Option<Parsed> {
-        let has_adopted = std::mem::take(&mut self.schedule.has_adopted);
-        (self.store_changes(access, now) && has_adopted).then(|| self.config(TableFile::default()))
+    /// Applies the edits of other programs to a copy of the running table. Returns false if there are none.
+    fn enter(&mut self, outside: OutsideEdits<'_>, table: &mut Table) -> bool {
+        let ops = outside.for_running_table(table);
+        if ops.is_empty() || !self.settings.is_editable {
+            return false;
+        }
+
+        // After the edit, the file would no longer be recognized as a save. This is rare enough to read it here.
+        self.replica.change().detect_save(&NoNames);
+        for op in &ops {
+            step(table, op);
+        }
+        true
     }
 
     /// Records a save that a comparison with the file has found. If ipvsctl is editing the table, it finds the save itself.
@@ -149,23 +164,4 @@ impl Rules {
         }
         is_current
     }
-}
-
-/// Returns the edit of the `running` table that a change in the kernel stands for, if any.
-fn as_edit_of(running: &Table, op: &Op, want: &Table, may_be_handover: bool) -> Option<Op> {
-    let (Op::AddServer(key, endpoint, server) | Op::EditServer(key, endpoint, server)) = *op else {
-        return Some(op.clone());
-    };
-    let weight_in = |table: &Table| Some(table.services.get(&key)?.servers.get(&endpoint)?.weight);
-
-    if matches!(op, Op::AddServer(..)) {
-        // The running table has the server already if only its checks or a drain had removed it.
-        let is_known = weight_in(running).is_some();
-        return Some(if is_known { Op::EditServer(key, endpoint, server) } else { op.clone() });
-    }
-    if weight_in(want) == Some(server.weight) {
-        // Only other settings have changed. The weight in the kernel may be that of a drain or a slow start.
-        return Some(Op::EditServer(key, endpoint, Server { weight: weight_in(running)?, ..server }));
-    }
-    (server.weight > 0 || !may_be_handover).then(|| op.clone())
 }

@@ -13,12 +13,14 @@ use lvs_core::conf::{Config, Parsed};
 use lvs_core::desired;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_core::rule::NoNames;
 use lvs_core::table_file::TableFile;
 use lvs_core::text::pluralize;
 use lvs_protocol::candidates::{self, Kind};
 use lvs_protocol::running_table::{Access, DaemonClaim, EmptyFile, RunningTable, Store};
 
 use super::edits::EditSchedule;
+use super::outside_edits::adopt_restored_weights;
 use super::replica::{Replica, Superseded};
 use super::withheld::WithheldServers;
 use super::{Resolved, Rules, rules_file};
@@ -95,6 +97,7 @@ impl Rules {
         claim: DaemonClaim,
         settings: Settings,
         host: &HostServices,
+        read_kernel: impl FnOnce() -> Table,
     ) -> anyhow::Result<(Self, Parsed, LogLines)> {
         let access = store.lock()?;
         let mut notes = describe_access(&access);
@@ -104,6 +107,15 @@ impl Rules {
         if let Err(e) = replica.refresh() {
             notes.push((Level::Error, format!("{e}; unsaved edits of the table are lost")));
         }
+        let mut table = replica.running().table();
+        let has_zero =
+            table.services.values().flat_map(|entry| entry.servers.values()).any(|s| s.weight == 0);
+        if has_zero && settings.is_editable && adopt_restored_weights(&mut table, &read_kernel()) {
+            replica.change().detect_save(&NoNames);
+            replica.change().set_table(&table);
+        }
+        drop(table);
+
         let file = merge_at_start(replica.change(), &settings.file, host, &mut notes)?;
         let mut rules = Self {
             settings,

@@ -6,6 +6,7 @@
 mod edits;
 mod file_comparison;
 mod load;
+mod outside_edits;
 mod replica;
 mod rules_file;
 #[cfg(test)]
@@ -27,6 +28,7 @@ pub(crate) use self::file_comparison::FileComparison;
 pub(crate) use self::load::{
     HostServices, RulesReload, Settings, discard_for, preview, preview_failed_servers, preview_reload,
 };
+pub(crate) use self::outside_edits::{OutsideEdits, Trust};
 use self::replica::Replica;
 pub(crate) use self::rules_file::{Resolved, read as read_file};
 use self::withheld::WithheldServers;

@@ -1,18 +1,14 @@
 //! Plays random schedules of ipvsctl and the daemon on a fake kernel. Each side works in steps, between which the other side
 //! runs as if this one were suspended, and after which it may be killed.
 
-use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::rc::Rc;
 use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::Parsed;
-use lvs_core::ipvs::fake::Fake;
 use lvs_core::ipvs::plan::{Op, step};
 use lvs_core::ipvs::table::{Forward, Server, ServiceKey, Table};
-use lvs_core::ipvs::{Ipvs, IpvsError};
 use lvs_core::rule::NoNames;
 use lvs_core::time::Time;
 use lvs_protocol::running_table::{Access, EditScope, Editor, RunningTable, Store, parse_rules, rule_text};
@@ -20,12 +16,12 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use tempfile::TempDir;
 
-use super::{FileComparison, HostServices, Rules, RulesReload, Settings};
+use super::{FileComparison, HostServices, OutsideEdits, Rules, RulesReload, Settings, Trust};
 use crate::checks::outcome::{Outcome, Reason};
 use crate::config::options::Options;
 use crate::log_lines::LogLines;
 use crate::monitor::{Monitor, NextConfig, SavedState};
-use crate::table::reconcile::Reconciler;
+use crate::plan::tests::fixture::{Cycle, FakeKernel};
 
 const RESYNC_INTERVAL: Duration = Duration::from_secs(10);
 /// The server whose weight the admin changes in the file. It never fails, so that no failed server is kept as the last one.
@@ -94,19 +90,6 @@ fn weight_in(table: &Table, server: Endpoint) -> Option<u32> {
     Some(table.services.get(&service())?.servers.get(&server)?.weight)
 }
 
-#[derive(Clone, Default)]
-struct Kernel(Rc<RefCell<Fake>>);
-
-impl Ipvs for Kernel {
-    fn read(&mut self) -> Result<Table, IpvsError> {
-        self.0.borrow_mut().read()
-    }
-
-    fn apply(&mut self, ops: &[Op]) -> Vec<Result<(), IpvsError>> {
-        self.0.borrow_mut().apply(ops)
-    }
-}
-
 /// An ipvsctl that has the lock, or has stopped waiting for it.
 struct Ipvsctl {
     editor: Editor,
@@ -122,49 +105,73 @@ enum Stage {
     /// Applies a reload that has read this weight.
     Reload(Box<RulesReload>, Option<u32>),
     /// Applies edits, while it still has the lock.
-    Apply(Box<Parsed>, Access),
+    Apply(Option<Box<Parsed>>, Access),
 }
 
-/// The parts of the daemon that need no kernel, connected as in `daemon/running_table.rs`.
+/// The parts of the daemon that need no kernel, connected as in `daemon/adopt.rs`.
 struct Daemon {
     rules: Rules,
     monitor: Monitor,
-    reconciler: Reconciler<Kernel>,
+    cycle: Cycle,
 }
 
 impl Daemon {
     fn write_kernel(&mut self, now: Time) {
-        let Some((want, gone)) = self.monitor.settle().services else { return };
-        self.rules.publish_withheld(&self.monitor, now);
-        self.reconciler.apply(want, &gone);
+        let changed = self.monitor.settle().services;
+        if !changed.is_empty() {
+            self.rules.publish_withheld(&self.monitor, now);
+        }
+        self.cycle.run(&mut self.monitor, changed, now);
     }
 
-    fn apply_config(&mut self, parsed: Parsed, now: Time) {
+    fn configure(&mut self, parsed: Option<Parsed>, now: Time) {
+        let Some(parsed) = parsed else { return };
         let mut next = NextConfig::new(&self.monitor.current(), parsed.config);
-        self.write_kernel(now);
+        if !self.monitor.settle().services.is_empty() {
+            self.rules.publish_withheld(&self.monitor, now);
+        }
         next.failed = self.rules.failed_servers(&next.config);
-        self.reconciler.reread();
         self.monitor.reload(next, 1, now);
-        self.write_kernel(now);
     }
 
-    fn apply_stored_edits(&mut self, access: &Access, now: Time) {
-        if let Some(parsed) = self.rules.take_stored_edits(access, RESYNC_INTERVAL, BTreeSet::new, now) {
-            self.apply_config(parsed, now);
+    /// Returns the kernel's table, and how it differs from the cached one.
+    fn read_kernel(&self) -> (Table, OutsideEdits<'static>) {
+        let found = self.cycle.kernel.table();
+        let edits = self.cycle.reconciler.edits_in(&found, |_| true);
+        (found, OutsideEdits { edits, trust: &|| Trust::All })
+    }
+
+    /// Reads the whole table and adopts all edits. Returns the new configuration if there is one.
+    fn adopt_all(&mut self, access: &Access, now: Time) -> Option<Parsed> {
+        let (found, outside) = self.read_kernel();
+        self.cycle.reconciler.replace(found);
+        self.monitor.mark_all();
+        if self.rules.has_stored_edits(now) {
+            self.rules.take_stored_edits(access, outside, (RESYNC_INTERVAL, BTreeSet::new()), now)
+        } else {
+            self.rules.publish_withheld(&self.monitor, now);
+            self.rules.adopt(access, outside, now)
+        }
+    }
+
+    fn adopt_before_write(&mut self, now: Time) {
+        let (found, outside) = self.read_kernel();
+        if !self.monitor.has_changes() || !self.rules.accepts_outside_edits() || outside.edits.is_empty() {
+            return;
+        }
+        let Ok(access) = self.rules.try_lock(now) else { return };
+        if let Some(parsed) = self.rules.adopt(&access, outside, now) {
+            self.cycle.reconciler.replace(found);
+            self.configure(Some(parsed), now);
         }
     }
 
     fn resync(&mut self, now: Time) {
         let Ok(access) = self.rules.try_lock(now) else { return };
-        self.apply_stored_edits(&access, now);
         let comparison = FileComparison::read(self.rules.running());
-        let want = self.monitor.table();
-        let adopt = &mut |edits: &[Op]| self.rules.adopt_outside_edits(edits, &want, false);
-        self.reconciler.resync(&want, &BTreeSet::new(), adopt).unwrap();
-        self.rules.publish_withheld(&self.monitor, now);
-        if let Some(parsed) = self.rules.finish_resync(&access, now) {
-            self.apply_config(parsed, now);
-        }
+        let parsed = self.adopt_all(&access, now);
+        self.configure(parsed, now);
+        self.write_kernel(now);
         drop(access);
         if let Some(save) = comparison.save {
             self.rules.record_save(save, now);
@@ -182,13 +189,15 @@ impl Daemon {
             };
             self.monitor.observe(number, outcome, now);
         }
+        self.adopt_before_write(now);
         self.write_kernel(now);
     }
 }
 
 struct Host {
     directory: TempDir,
-    kernel: Kernel,
+    kernel: FakeKernel,
+    options: Options,
     ipvsctl: Option<Ipvsctl>,
     daemon: Option<(Daemon, Stage)>,
     failed: BTreeSet<Endpoint>,
@@ -199,10 +208,16 @@ struct Host {
 }
 
 impl Host {
-    fn new() -> Self {
+    fn new(reset_after: Option<Duration>) -> Self {
         let mut host = Self {
             directory: tempfile::tempdir().unwrap(),
-            kernel: Kernel::default(),
+            kernel: FakeKernel::default(),
+            options: Options {
+                keeps_last_server: true,
+                is_editable: true,
+                reset_after: reset_after.into(),
+                ..Options::default()
+            },
             ipvsctl: None,
             daemon: None,
             failed: BTreeSet::new(),
@@ -291,7 +306,9 @@ impl Host {
             _ => None,
         };
         if ipvsctl.has_changed_kernel {
-            if ipvsctl.editor.commit(&NoNames).is_ok() {
+            // After a `-C`, the kernel may have a service that the running table lacks. Its edits are not stored.
+            let is_stored = ipvsctl.editor.owns(&ipvsctl.op);
+            if ipvsctl.editor.commit(&NoNames).is_ok() && is_stored {
                 self.promised.extend(promise);
             }
             return;
@@ -320,18 +337,21 @@ impl Host {
                 }
             }
             Stage::Reload(mut reload, weight) => {
-                daemon.apply_stored_edits(reload.access(), self.now);
+                let adopted = daemon.adopt_all(reload.access(), self.now);
+                daemon.configure(adopted, self.now);
                 if let Ok((parsed, notes)) =
                     daemon.rules.reload(&mut reload, &HostServices::default(), |_| Ok(()))
                 {
                     self.forget_dropped(&notes);
-                    daemon.apply_config(parsed, self.now);
+                    daemon.configure(Some(parsed), self.now);
                     self.promise_file(weight);
                 }
+                daemon.write_kernel(self.now);
                 Stage::Idle
             }
             Stage::Apply(parsed, _access) => {
-                daemon.apply_config(*parsed, self.now);
+                daemon.configure(parsed.map(|parsed| *parsed), self.now);
+                daemon.write_kernel(self.now);
                 Stage::Idle
             }
         };
@@ -342,14 +362,15 @@ impl Host {
         let store = self.store();
         let claim = store.claim().unwrap().unwrap();
         let settings = Settings { file: self.file(), is_editable: true };
-        let (rules, parsed, notes) = Rules::start(store, claim, settings, &HostServices::default()).unwrap();
+        let (rules, parsed, notes) =
+            Rules::start(store, claim, settings, &HostServices::default(), || self.kernel.table()).unwrap();
         self.forget_dropped(&notes);
-        let found = self.kernel.read().unwrap();
-        let options = Options { keeps_last_server: true, ..Options::default() };
+        let found = self.kernel.table();
         let saved_state =
             SavedState { failed: rules.failed_servers(&parsed.config), ..SavedState::default() };
-        let (monitor, _) = Monitor::start(parsed.config, options, saved_state, &found, 1, self.now);
-        let daemon = Daemon { rules, monitor, reconciler: Reconciler::new(self.kernel.clone(), found) };
+        let (monitor, _) =
+            Monitor::start(parsed.config, self.options.clone(), saved_state, &found, 1, self.now);
+        let daemon = Daemon { rules, monitor, cycle: Cycle::new(self.kernel.clone()) };
         self.daemon = Some((daemon, Stage::Start(weight_in(&self.in_file(), endpoint(SERVER_OF_FILE)))));
     }
 
@@ -357,10 +378,8 @@ impl Host {
         match task {
             Task::TakeEdits => {
                 let Ok(access) = daemon.rules.try_lock(self.now) else { return Stage::Idle };
-                if let Some(parsed) =
-                    daemon.rules.take_stored_edits(&access, RESYNC_INTERVAL, BTreeSet::new, self.now)
-                {
-                    return Stage::Apply(parsed.into(), access);
+                if daemon.rules.has_stored_edits(self.now) {
+                    return Stage::Apply(daemon.adopt_all(&access, self.now).map(Box::new), access);
                 }
             }
             Task::Resync => daemon.resync(self.now),
@@ -411,11 +430,14 @@ impl Host {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 200, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 200, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn acknowledged_edits_last_and_the_kernel_follows(steps in proptest::collection::vec(any_step(), 0..60)) {
-        let mut host = Host::new();
+    fn acknowledged_edits_last_and_the_kernel_follows(
+        steps in proptest::collection::vec(any_step(), 0..60),
+        reset_after in proptest::option::of(Just(RESYNC_INTERVAL)),
+    ) {
+        let mut host = Host::new(reset_after);
         for step in steps {
             host.play(step);
         }
@@ -431,6 +453,6 @@ proptest! {
             prop_assert_eq!(withheld.contains(&service(), *server), host.failed.contains(server), "{}", server);
         }
         servers.retain(|server, _| !host.failed.contains(server));
-        prop_assert_eq!(rule_text(&host.kernel.read().unwrap()), rule_text(&running));
+        prop_assert_eq!(rule_text(&host.kernel.table()), rule_text(&running));
     }
 }

@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
 use lvs_core::desired;
 use lvs_core::ipvs::plan::Op;
+use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::time::Time;
 use lvs_protocol::running_table::Withheld;
 
@@ -17,9 +19,14 @@ use crate::monitor::Monitor;
 /// How long a deleted server still counts as failed. That is enough for a script that clears the table and builds it again.
 const FAILURE_MEMORY: Duration = Duration::from_secs(60);
 
+/// For how long an ipvsctl may still act on the previous list.
+const EDIT_TIME: Duration = Duration::from_secs(5);
+
 /// The daemon's copy of the [`Withheld`] servers.
 pub(super) struct WithheldServers {
     servers: Withheld,
+    /// The list before the last change, and the time of that change.
+    previous: (Withheld, Time),
     /// When each failed server that has left the table is forgotten.
     expiries: BTreeMap<SocketAddr, Time>,
     is_written: bool,
@@ -28,7 +35,7 @@ pub(super) struct WithheldServers {
 impl WithheldServers {
     /// Continues with the servers that the previous daemon has withheld.
     pub(super) fn new(servers: Withheld) -> Self {
-        Self { servers, expiries: BTreeMap::new(), is_written: false }
+        Self { servers, previous: Default::default(), expiries: BTreeMap::new(), is_written: false }
     }
 
     /// Returns the real servers of a configuration that have failed, even if the monitor no longer knows them.
@@ -40,6 +47,13 @@ impl WithheldServers {
             }
         }
         failed
+    }
+
+    /// Returns true if the ipvsctl that has just finished may have withheld this server.
+    pub(super) fn has_just_withheld(&self, key: &ServiceKey, server: Endpoint, now: Time) -> bool {
+        let (previous, changed) = &self.previous;
+        self.servers.contains(key, server)
+            || (now.since(*changed) < EDIT_TIME && previous.contains(key, server))
     }
 
     /// Explains why the kernel does not show an edit. For all other edits, the note is empty.
@@ -84,7 +98,9 @@ impl WithheldServers {
         if servers != self.servers || !self.is_written || !replica.has_withheld() {
             // The writers of the other files in /run/lvs report a full disk.
             self.is_written = replica.write_withheld(&servers).is_ok();
-            self.servers = servers;
+        }
+        if servers != self.servers {
+            self.previous = (std::mem::replace(&mut self.servers, servers), now);
         }
     }
 }

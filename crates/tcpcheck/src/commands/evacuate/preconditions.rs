@@ -1,10 +1,9 @@
-//! Decides whether an evacuation would harm a service, or the clients of another server.
+//! Decides whether an evacuation would harm a service.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use lvs_core::addr::Endpoint;
-use lvs_core::ipvs::ServerState;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_protocol::shared_drains::Confirmations;
 use lvs_protocol::tcpcheck::{Drained, Status};
@@ -19,9 +18,9 @@ pub(super) enum Refusal {
     #[error("{1} lacks its quorum without {0}; see 'tcpcheck status'")]
     Needed(Endpoint, String),
     #[error(
-        "{0} has weight 0 in {1}, so its sticky clients would move too; put it back into service, or evacuate both in one command"
+        "this host has no VIP and reaches no other director, so it can neither see nor move the clients; evacuate on the master"
     )]
-    MovesOthers(Endpoint, ServiceKey),
+    CutOff,
     #[error(
         "{1} has the scheduler dh, which would refuse the clients of {0} during the wait; change the scheduler, or use 'tcpcheck drain --now'"
     )]
@@ -125,25 +124,6 @@ pub(super) fn check_quorum(status: &Status, servers: &[Drained]) -> Result<(), R
     Ok(())
 }
 
-/// Returns the entries of all persistent services.
-pub(super) fn persistent_entries(table: &Table) -> TableEntries {
-    let mut entries = TableEntries::new();
-    for (key, entry) in &table.services {
-        if entry.service.persistence.is_some() {
-            entries.extend(entry.servers.keys().map(|endpoint| (*key, *endpoint)));
-        }
-    }
-    entries
-}
-
-/// Fails if `expire_quiescent_template`, which applies to the whole host, would move clients of these servers.
-pub(super) fn check_other_servers(others: &[(ServiceKey, ServerState)]) -> Result<(), Refusal> {
-    match others.iter().find(|(_, other)| other.server.weight == 0 && other.persistent > 0) {
-        Some((key, other)) => Err(Refusal::MovesOthers(other.endpoint, *key)),
-        None => Ok(()),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use lvs_core::addr::Family;
@@ -240,34 +220,6 @@ mod tests {
         assert!(check(status(true, true, false), "10.0.0.1").is_ok(), "the service has its quorum");
         assert!(check(status(false, false, false), "10.0.0.1").is_ok(), "the server is down");
         assert!(check(status(false, true, true), "10.0.0.1").is_ok(), "the server is removed");
-    }
-
-    #[test]
-    fn persistent_entries_are_all_servers_of_persistent_services() {
-        assert_eq!(
-            persistent_entries(&table("rr", Some(60))),
-            [(web(), server(1)), (web(), server(2))].into()
-        );
-        assert_eq!(persistent_entries(&table("rr", None)), TableEntries::new());
-    }
-
-    #[test]
-    fn other_server_is_at_risk_only_with_weight_0_and_sticky_clients() {
-        let check = |weight, persistent| {
-            let state = ServerState {
-                endpoint: server(2),
-                server: Server::new(Forward::Route, weight),
-                active: 1,
-                inactive: 1,
-                persistent,
-                stats: Default::default(),
-            };
-            check_other_servers(&[(web(), state)])
-        };
-
-        assert!(matches!(check(0, 1), Err(Refusal::MovesOthers(..))));
-        assert!(check(0, 0).is_ok());
-        assert!(check(1, 1).is_ok());
     }
 
     #[test]

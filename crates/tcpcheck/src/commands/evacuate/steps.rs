@@ -1,4 +1,4 @@
-//! The steps of an evacuation: drain, turn on the sysctls, wait, remove the servers, and restore the sysctls.
+//! The steps of an evacuation: drain the servers, wait while the daemon moves their clients, and remove them.
 
 use std::cell::Cell;
 use std::mem;
@@ -9,7 +9,6 @@ use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::sys::clock;
-use lvs_core::sys::clock::sleep;
 use lvs_core::sys::kernel_version::KernelVersion;
 use lvs_core::sys::netlink::ipvs;
 use lvs_core::sys::output::Results;
@@ -22,9 +21,9 @@ use super::end_conditions::{Fate, Sample, Traffic};
 use super::follow;
 use super::mark_connections::MarkConnections;
 use super::preconditions::{
-    DirectedVips, Refusal, are_evacuated, check_no_flows, check_other_servers, check_quorum,
-    check_schedulers, persistent_entries, vips_of,
+    DirectedVips, Refusal, are_evacuated, check_no_flows, check_quorum, check_schedulers, vips_of,
 };
+use crate::commands::attendance::attend;
 use crate::commands::client::{print_response, warn};
 use crate::commands::confirmation;
 use crate::commands::drain_wait::{
@@ -32,14 +31,9 @@ use crate::commands::drain_wait::{
 };
 use crate::commands::other_addresses::warn_of_other_addresses;
 use crate::commands::other_directors::{require_confirmations, warn_of_unshared_drain};
-use crate::commands::servers::{MAX_SERVERS_PER_REQUEST, ServersArgs, entries, restore_sysctls};
+use crate::commands::servers::{MAX_SERVERS_PER_REQUEST, ServersArgs, entries};
 use crate::drain::evacuation::{Visibility, is_mark, is_udp, must_leave};
 use crate::scale_out::by_vip::LocalVips;
-use crate::sysctls::lease;
-use crate::sysctls::roll::Sysctls;
-
-/// How long the sysctls stay on after a removal, while the kernel drops the server's connections.
-const FLUSH_TIME: Duration = Duration::from_secs(2);
 
 /// Runs `tcpcheck drain --evacuate`.
 ///
@@ -56,24 +50,20 @@ pub(crate) fn run(args: &ServersArgs, timeout: Duration) -> Result<()> {
         follow::wait_for_master(&evacuation.daemon, &args.servers, timeout, visibility)?;
         evacuation = Evacuation::read(args)?;
     }
+    ensure!(!evacuation.is_cut_off, "nothing is changed: {}", Refusal::CutOff);
     if evacuation.visibility.get() != Visibility::All && are_evacuated(&evacuation.status, &args.servers) {
         return evacuation.report();
     }
 
-    // After a refusal, the sysctls of a killed roll must stay, because its update may still run.
-    let mut sysctls = Sysctls::lock()?;
     evacuation.check().context("nothing is changed")?;
-    let request = Request::BeginEvacuation(args.servers.clone());
-    print_response(&sysctls.begin_evacuation(|| Ok(evacuation.daemon.send(&request)?))?);
+    attend(&evacuation.daemon, &args.servers)?;
+    print_response(&evacuation.daemon.send(&Request::BeginEvacuation(args.servers.clone()))?);
     if !evacuation.is_shared {
         warn_of_unshared_drain(&evacuation.daemon, &args.servers);
     }
     warn_of_other_addresses(args);
 
-    let result = evacuation.run(&mut sysctls, timeout);
-    restore_sysctls(&sysctls, &evacuation.daemon);
-    let last = result?;
-
+    let last = evacuation.run(timeout)?;
     if last.left.active > 0 && evacuation.visibility.get() == Visibility::All {
         let connections = pluralize(last.left.active.try_into()?, "idle connection");
         Results::print(&format!("{connections} remained, without a packet for 2 minutes\n"));
@@ -100,6 +90,10 @@ struct Evacuation<'a> {
     /// True if `expire_nodest_conn` must stay off. TCP clients still leave, because a director sees the connections of
     /// its own server close completely.
     may_loop: bool,
+    /// True if `expire_nodest_conn` stays on afterwards, for as long as the servers have connections.
+    keeps_rescheduling: bool,
+    /// True if this director shares its drains, but sees no client and knows no other director.
+    is_cut_off: bool,
     /// True with `--share-drains`.
     is_shared: bool,
     /// True if this director had a VIP or was a master at the start.
@@ -131,6 +125,9 @@ impl<'a> Evacuation<'a> {
         let mut evacuation = Self {
             args,
             status: daemon.status()?,
+            keeps_rescheduling: daemon.resets_connections()?
+                || IpvsSysctl::ExpireNodestConn.admin_value() != Some(0),
+            is_cut_off: false,
             daemon,
             table,
             entries,
@@ -147,6 +144,7 @@ impl<'a> Evacuation<'a> {
             let visibility = evacuation.visibility_in(cluster)?;
             evacuation.was_master = cluster.is_master || visibility != Visibility::None;
             evacuation.has_leader = follow::has_leader(cluster, visibility);
+            evacuation.is_cut_off = !evacuation.was_master && cluster.directors.is_empty();
             evacuation.visibility.set(visibility);
         }
         Ok(evacuation)
@@ -210,17 +208,9 @@ impl<'a> Evacuation<'a> {
         require_confirmations(&spread, servers)
     }
 
-    fn has_sticky_clients(&self) -> bool {
-        !persistent_entries(&self.table).is_disjoint(&self.entries)
-    }
-
     /// Fails if the evacuation would harm a service, or the clients of another server.
     fn check(&self) -> Result<()> {
-        if self.has_sticky_clients() && IpvsSysctl::ExpireQuiescentTemplate.is_off() {
-            // Before it responds, the daemon gives the overdue servers their weights back.
-            self.daemon.status()?;
-            check_other_servers(&read_entries(&(&persistent_entries(&self.table) - &self.entries))?)?;
-        }
+        self.daemon.send(&Request::CanMove(self.args.servers.clone()))?;
         if self.may_loop {
             check_no_flows(&self.entries)?;
         }
@@ -229,33 +219,20 @@ impl<'a> Evacuation<'a> {
     }
 
     /// Evacuates the drained servers, and returns their counters at the end of the wait.
-    fn run(&self, sysctls: &mut Sysctls, timeout: Duration) -> Result<Sample> {
+    fn run(&self, timeout: Duration) -> Result<Sample> {
         let mut marks = MarkConnections::read(&self.entries)?;
-        let last = self.move_clients(sysctls, timeout, &mut marks)?;
+        let last = self.move_clients(timeout, &mut marks)?;
         self.remove(&marks)?;
         Ok(last)
     }
 
-    fn move_clients(
-        &self,
-        sysctls: &mut Sysctls,
-        timeout: Duration,
-        marks: &mut MarkConnections,
-    ) -> Result<Sample> {
-        let (servers, has_sticky_clients) = (&self.args.servers, self.has_sticky_clients());
+    fn move_clients(&self, timeout: Duration, marks: &mut MarkConnections) -> Result<Sample> {
+        let servers = &self.args.servers;
         let mut traffic = Traffic::new(clock::now(), timeout, !IpvsSysctl::RunEstimation.is_off());
         let (vips, mut directed) = (&vips_of(&self.entries) | &marks.vips, DirectedVips::new(&self.status));
         let mut wait = DrainWait::start(servers, timeout)?;
         let mut are_marks_quiet = false;
         loop {
-            // A run of `sysctl --system` may turn them off meanwhile.
-            if !self.may_loop {
-                sysctls.enable(IpvsSysctl::ExpireNodestConn)?;
-            }
-            if has_sticky_clients {
-                sysctls.enable(IpvsSysctl::ExpireQuiescentTemplate)?;
-            }
-
             // A daemon that does not respond may be restarting, which keeps its drains.
             if let Ok(status) = self.daemon.status() {
                 check_still_drained(&status, servers)?;
@@ -264,7 +241,7 @@ impl<'a> Evacuation<'a> {
                 }
             }
 
-            let mut sample = self.sample(sysctls, marks)?;
+            let mut sample = self.sample(marks)?;
             sample.are_marks_quiet = are_marks_quiet;
             if let Err(refusal) = directed.check(&vips, &LocalVips::read()?) {
                 bail!("{refusal}; {}", stays_drained(servers));
@@ -296,21 +273,17 @@ impl<'a> Evacuation<'a> {
         is_mark(key) && !self.may_loop && marks.flows.contains_key(&server.addr)
     }
 
-    fn sample(&self, sysctls: &Sysctls, marks: &MarkConnections) -> Result<Sample> {
-        // A daemon with `--reset-after` keeps the sysctl on until these connections have expired.
-        let sysctl = IpvsSysctl::ExpireNodestConn;
-        let is_sysctl_temporary =
-            (sysctls.is_temporary(sysctl) || sysctl.is_temporary()) && !lease::is_in_use(sysctl)?;
+    fn sample(&self, marks: &MarkConnections) -> Result<Sample> {
         let (mut sample, mut uncounted_flows) = (Sample::default(), marks.flows.clone());
         for (key, server) in read_entries(&self.entries)? {
             let fate = if self.may_loop {
                 Fate::Kept
             } else if self.drops_at_once && self.is_leaving(&key, server.endpoint, marks) {
                 Fate::Dropped
-            } else if is_sysctl_temporary {
-                Fate::Kept
-            } else {
+            } else if self.keeps_rescheduling {
                 Fate::Rescheduled
+            } else {
+                Fate::Kept
             };
 
             let mut flows = if is_udp(&key) { u64::from(server.inactive) } else { 0 };
@@ -342,11 +315,7 @@ impl<'a> Evacuation<'a> {
             self.daemon.send(&leave_marks)?;
         }
         self.daemon.send(&finish)?;
-        if leaving.is_empty() {
-            return Ok(());
-        }
 
-        sleep(FLUSH_TIME);
         // The daemon goes by its configuration, which lacks persistence that was added by hand.
         if let Some((key, server)) = read_entries(&leaving)?.first() {
             bail!(

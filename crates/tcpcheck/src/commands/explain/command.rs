@@ -38,7 +38,7 @@ use crate::config::{self, run_file};
 use crate::drain::drain_list::DrainList;
 use crate::engine::Engine;
 use crate::error::UsageError;
-use crate::table::state_file;
+use crate::kernel::state_file;
 
 /// How long to wait for BIRD to report the state of a BFD session.
 const BIRD_TIMEOUT: Duration = Duration::from_secs(1);

@@ -30,8 +30,8 @@ use crate::daemon::start::read_host_services;
 use crate::drain::drain_file::DrainFile;
 use crate::drain::drain_list::DrainList;
 use crate::error::UsageError;
+use crate::kernel::scheduler_probe::require_schedulers;
 use crate::rules::{self, HostServices};
-use crate::table::scheduler_probe::require_schedulers;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -1,9 +1,8 @@
 //! `tcpcheck roll`: updates one real server at a time, as a client of the daemon.
 //!
 //! `preconditions` decides when a server may be updated, `steps` drains, updates and resumes it, and `observation` decides whether
-//! it works afterwards. The daemon records which drains belong to a roll, and [`crate::sysctls::roll`] what it has changed on the host.
+//! it works afterwards. The daemon records which drains belong to a roll, and sets the sysctls that they need.
 
-mod bystanders;
 mod observation;
 mod preconditions;
 mod steps;

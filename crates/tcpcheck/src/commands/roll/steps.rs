@@ -11,21 +11,19 @@ use lvs_core::sys::clock;
 use lvs_core::sys::output::Results;
 use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
-use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
 use lvs_protocol::tcpcheck::{Client, DrainOwner, Drained, Request, RollState, WARNING_PREFIX};
 
-use super::bystanders::warn_of_moved_clients;
 use super::observation::{Failure, Settling, Verdict};
 use super::preconditions::{check_capacity, check_plan, check_vips, sort_plan};
 use super::update_command;
 use super::updated_servers::{UpdatedServers, describe_failure};
+use crate::commands::attendance::attend;
 use crate::commands::client::warn;
 use crate::commands::confirmation;
 use crate::commands::drain_wait::open_connections;
-use crate::commands::servers::{ServersArgs, restore_sysctls, wait_for_all};
+use crate::commands::servers::{ServersArgs, wait_for_all};
 use crate::error::UsageError;
 use crate::scale_out::by_vip::LocalVips;
-use crate::sysctls::roll::Sysctls;
 
 /// The pause before each count of the connections. The first lets handshakes finish, which the kernel counts as inactive.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -98,28 +96,19 @@ pub(crate) fn run(args: &RollArgs) -> Result<u8> {
     }
     sort_plan(&mut plan);
 
-    // After a refusal, the sysctls of a killed roll must stay, because its update may still run.
-    let mut sysctls = Sysctls::lock()?;
     check_plan(&plan, &LocalVips::read()?).context("nothing is updated")?;
+    daemon.send(&Request::CanMove(vec![plan[0].0])).context("nothing is updated")?;
 
-    let result = roll_all(args, &daemon, &program, &plan, &mut sysctls);
-    restore_sysctls(&sysctls, &daemon);
-    result.map(|()| 0)
+    attend(&daemon, &[])?;
+    roll_all(args, &daemon, &program, &plan).map(|()| 0)
 }
 
-fn roll_all(
-    args: &RollArgs,
-    daemon: &Client,
-    program: &Path,
-    plan: &[(Drained, RollState)],
-    sysctls: &mut Sysctls,
-) -> Result<()> {
+fn roll_all(args: &RollArgs, daemon: &Client, program: &Path, plan: &[(Drained, RollState)]) -> Result<()> {
     if let Some(weakness) = plan.iter().find_map(|(_, state)| state.weak_checks.as_ref()) {
         warn(&format!(
             "{weakness}, so a broken release may reach every server; check the application with 'tcpcheck watch --check' or HTTP_GET"
         ));
     }
-    warn_of_moved_clients(daemon, plan);
 
     // From here on, a signal ends the current step instead of the process.
     let signals = Wait::start(Duration::from_secs(u32::MAX.into()))?;
@@ -130,7 +119,7 @@ fn roll_all(
         let step =
             Step { args, daemon, server, done: &done, is_repeat: state.drained_by.is_some(), is_shared };
         let excused = step
-            .run(program, &signals, sysctls)
+            .run(program, &signals)
             .map_err(|e| anyhow!("{e:#}\n{}", step.what_remains(&servers[index..])))?;
         done.add(server, &excused, clock::now());
     }
@@ -152,10 +141,10 @@ struct Step<'a> {
 
 impl Step<'_> {
     /// Updates the server, and returns the earlier ones whose failures this may have caused.
-    fn run(&self, program: &Path, signals: &Wait, sysctls: &mut Sysctls) -> Result<Vec<Drained>> {
+    fn run(&self, program: &Path, signals: &Wait) -> Result<Vec<Drained>> {
         self.done.verify(self.daemon, self.args.wait, || Ok(signals.pause(POLL_INTERVAL)?))?;
         let began = clock::now();
-        self.drain(sysctls)?;
+        self.drain()?;
 
         let started = self.wait_for_connections(signals).and_then(|()| {
             self.print(&format!("running {}", self.args.command[0]));
@@ -199,21 +188,10 @@ impl Step<'_> {
         Ok(excused)
     }
 
-    fn drain(&self, sysctls: &mut Sysctls) -> Result<()> {
+    fn drain(&self) -> Result<()> {
         let state = self.daemon.roll_state(self.server)?;
-        let has_persistence = state.has_persistence;
         check_plan(&[(self.server, state)], &LocalVips::read()?)?;
-
-        // The daemon has responded since the roll took its lock, so it no longer turns a temporary value off.
-        let layout = Layout::read(self.daemon.entries(self.server)?.iter().map(|(_, server)| server.addr))?;
-        if IpvsSysctl::ExpireNodestConn.is_safe_in(layout) {
-            sysctls.enable(IpvsSysctl::ExpireNodestConn)?;
-        } else {
-            sysctls.disable(IpvsSysctl::ExpireNodestConn)?;
-        }
-        if has_persistence {
-            sysctls.enable(IpvsSysctl::ExpireQuiescentTemplate)?;
-        }
+        self.daemon.send(&Request::CanMove(vec![self.server]))?;
 
         let response = self.daemon.send(&Request::RollDrain(self.server))?;
         self.print(if self.is_repeat { "still drained by an earlier roll" } else { "drained" });

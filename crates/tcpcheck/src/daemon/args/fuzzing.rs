@@ -10,6 +10,7 @@ use proptest::test_runner::RngSeed;
 
 use super::WatchArgs;
 use crate::config::check_options::CheckOptions;
+use crate::config::options::Options;
 
 const RULES: &str =
     "-A -t 10.0.0.9:53\n-a -t 10.0.0.9:53 -r 10.0.0.1\n-A -u 10.0.0.9:53\n-a -u 10.0.0.9:53 -r 10.0.0.1
@@ -80,7 +81,8 @@ proptest! {
 
         let words = args.compared_options(|_| None);
         prop_assert_eq!(&reversed.unwrap().compared_options(|_| None), &words);
-        prop_assert_eq!(accept(&words).unwrap().options(), args.options());
+        // The words spell out the default of `--reset-after`, so that it equals the same time on an earlier release.
+        prop_assert_eq!(accept(&words).unwrap().options(), Options { has_default_reset: false, ..args.options() });
 
         let stored: CheckOptions = serde_json::from_value(serde_json::json!(args.checks)).unwrap();
         prop_assert_eq!(checks(&stored), checks(&args.checks));

@@ -1,6 +1,4 @@
-//! Connects drains, evacuations and shared drains to the event loop.
+//! The parts of the daemon that know about drains beyond its own list: the commands on this host, and the other directors.
 
-mod changes;
-mod evacuation;
+pub(super) mod rolls;
 pub(super) mod sharing;
-mod stopped_rolls;

@@ -3,11 +3,15 @@
 //! What a reload does in the daemon belongs here. The monitor carries its own state over.
 
 mod change_log;
+mod validate_options;
+
+use std::sync::Arc;
 
 use log::Level;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Diag, Parsed, Severity};
 use lvs_core::desired;
+use lvs_core::ipvs::table::Table;
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::sys::clock;
@@ -25,16 +29,13 @@ use super::rules::retry_names::NameRetry;
 use crate::allowed_scripts::Programs;
 use crate::config::notices;
 use crate::config::options::Options;
-use crate::config::per_service::PerService;
-use crate::config::via_vip::all_vips;
 use crate::daemon::args::WatchArgs;
 use crate::daemon::reload::change_log::differences;
 use crate::drain::drain_file::DrainFile;
+use crate::kernel::scheduler_probe::require_schedulers;
 use crate::log_lines::{LogLines, log_all, shortened};
 use crate::monitor::{CurrentConfig, NextConfig};
-use crate::rules::RulesReload;
-use crate::scale_out::announce_interface::Announcer;
-use crate::table::scheduler_probe::require_schedulers;
+use crate::rules::{HostServices, RulesReload};
 
 /// The stack size of the cleanup thread. It is small because `mlockall` would lock all of it.
 const CLEANUP_STACK_BYTES: usize = 128 << 10;
@@ -48,7 +49,7 @@ pub(super) struct ReloadInput {
 }
 
 impl ReloadInput {
-    pub(super) fn new_args(&self) -> Option<&WatchArgs> {
+    fn new_args(&self) -> Option<&WatchArgs> {
         self.new_options.as_deref().map(|(args, _)| args)
     }
 }
@@ -112,7 +113,7 @@ fn read(
 }
 
 /// Prepares a configuration. `input` is `None` for an edit of the running table, which reads no file and repeats no warning.
-pub(super) fn prepare(
+fn prepare(
     args: &WatchArgs,
     mut old: CurrentConfig,
     parsed: Parsed,
@@ -151,8 +152,8 @@ impl Daemon {
     /// Starts reading the configuration in the background.
     pub(super) fn start_reload(&mut self) {
         self.adopt_outside_edits_now(clock::now());
-        let (args, current) = (self.args.clone(), self.monitor.current());
-        let (options, scope) = (self.running_options.clone(), std::mem::take(&mut self.reload_scope));
+        let (args, current) = (self.source.args.clone(), self.monitor.current());
+        let (options, scope) = (self.source.options.clone(), std::mem::take(&mut self.source.reload_scope));
         self.runtime.load_config(clock::now(), move || {
             read(args, options.as_ref(), scope, current).map_err(|e| e.to_string())
         });
@@ -163,37 +164,86 @@ impl Daemon {
         let refusal = |why: String| format!("{why}\nthe old configuration stays active");
         let Reload { services, mut response } = read.map_err(refusal)?;
         let result = match services {
-            Services::Config(prepared) => self.apply_reload(*prepared, now).map(|()| Vec::new()),
-            Services::Rules(reload, input) => self.reload_rules(*reload, *input, now),
+            Services::Config(prepared) => {
+                // A notify script must find the table that its event describes.
+                self.cycle(now);
+                let result = self.configure(*prepared, now);
+                self.cycle(now);
+                result.map(|()| Vec::new())
+            }
+            Services::Rules(mut reload, input) => {
+                let result = self.load_rules(&mut reload, *input, now);
+                self.write(now);
+                result
+            }
         };
+
         let notes = result.map_err(|why| refusal(why.to_string()))?;
         response.extend(notes.into_iter().map(|(_, line)| line + "\n"));
-        let done = format!("{} reloaded", self.args.config);
+        let done = format!("{} reloaded", self.source.args.config);
         log::info!("{done}");
         Ok(response + &done)
     }
 
-    /// Makes a configuration active. Fails without a change if another daemon owns one of its services.
-    pub(super) fn apply_reload(&mut self, reading: PreparedReload, now: Time) -> anyhow::Result<()> {
+    /// Adopts all edits, and then loads the rules file. Returns messages for the admin. An error loads nothing of the file.
+    fn load_rules(
+        &mut self,
+        reload: &mut RulesReload,
+        input: ReloadInput,
+        now: Time,
+    ) -> anyhow::Result<LogLines> {
+        self.kernel.iter_mut().for_each(|kernel| kernel.resync.require_by(now));
+        self.adopt_all(reload.access(), now);
+
+        let (Some(rules), Some(kernel)) = (&mut self.rules, &self.kernel) else { return Ok(Vec::new()) };
+        let claim = |table: Table| Ok(kernel.owner.change(table.services.into_keys().collect())?);
+        let host = HostServices {
+            in_kernel: kernel.table().services.keys().copied().collect(),
+            of_other_daemons: kernel.owner.services_of_others(),
+        };
+        let (parsed, notes) = rules.reload(reload, &host, claim)?;
+        log_all(&notes);
+        self.configure_from_rules(parsed, Some(input), now)?;
+        Ok(notes)
+    }
+
+    /// Makes the running table the active configuration. `input` is `None` for an edit.
+    pub(super) fn configure_from_rules(
+        &mut self,
+        mut parsed: Parsed,
+        input: Option<ReloadInput>,
+        now: Time,
+    ) -> anyhow::Result<()> {
+        let args = input.as_ref().and_then(ReloadInput::new_args).unwrap_or(&self.source.args).clone();
+        args.adjust(&mut parsed)?;
+        self.configure(prepare(&args, self.monitor.current(), parsed, input), now)
+    }
+
+    /// Makes a configuration active, for the cycle to write. Fails without a change if another daemon owns one of its services.
+    fn configure(&mut self, reading: PreparedReload, now: Time) -> anyhow::Result<()> {
         let PreparedReload { mut next, input, findings, dump_files, programs, notes, changes, old } = reading;
-        if let Some(table) = &self.table {
-            table.owner.change(next.keys.iter().flatten().copied().collect())?;
+        if let Some(kernel) = &self.kernel {
+            kernel.owner.change(next.keys.iter().flatten().copied().collect())?;
         }
 
         let mut drain_file = None;
         if let Some(input) = input {
-            (self.loaded_config, drain_file) = (Some(input.loaded), input.drain_file);
+            (self.source.loaded, drain_file) = (Some(input.loaded), input.drain_file);
             self.name_retry = NameRetry::Idle;
             if let Some((args, options)) = input.new_options.map(|boxed| *boxed) {
                 self.checksums = ChecksumPublisher::new(&args);
-                (self.args, self.running_options) = (args, Some(options));
+                (self.source.args, self.source.options) = (args, Some(options));
             }
         }
-        (self.known_findings, self.dump_files) = (findings, dump_files);
+        (self.source.findings, self.source.dump_files) = (findings, dump_files);
 
-        // Pending events refer to servers by their indexes in the old configuration, so flush them first.
-        self.apply_changes(now);
-        if let Some(rules) = &self.rules {
+        // Pending events refer to servers by their indexes in the old configuration.
+        let pending = self.monitor.settle();
+        self.report(pending.reports, now);
+        if let Some(rules) = &mut self.rules {
+            if !pending.services.is_empty() {
+                rules.publish_withheld(&self.monitor, now);
+            }
             next.failed = rules.failed_servers(&next.config);
         }
 
@@ -204,43 +254,39 @@ impl Daemon {
         }
 
         self.set_programs(programs);
-        self.seed = self.seed.wrapping_add(now.as_nanos());
-        if let Some(passive) = &mut self.passive {
-            passive.interrupt(&self.monitor, &mut self.engine, now);
-        }
-        self.monitor.set_fail_open(self.args.fail_open());
-        self.monitor.set_reset_after(PerService::new(&self.args.reset_after));
-        self.monitor.set_suspect_after(PerService::new(&self.args.suspect_after));
-        let commands = self.monitor.reload(next, self.seed, now);
-        self.patient_checks.cancel_outdated(&commands, &self.monitor, &mut self.engine);
-
-        self.engine.waits.set_limit(self.monitor.shortest_suspect_after());
-        self.engine.set_vips(all_vips(self.monitor.config()));
-        self.engine.set_files(&self.monitor.files(), self.args.compatibility());
-        self.engine.set_bfd_sessions(&self.monitor.bfd_sessions());
+        self.checks.reload(&mut self.monitor, next, &self.source.args, now);
         if let Some(file) = drain_file {
             self.monitor.set_drains(file.replace(self.monitor.drains()), now);
         }
-
-        self.notify.configure(self.monitor.config());
-        self.quorums.clear();
-        self.announcer.iter_mut().for_each(Announcer::cancel_waits);
-        self.defer_new_mh_services(now);
-        self.execute(commands);
-        self.watch_addresses(now);
-        self.set_timeouts();
-        self.reconcile_sync_daemons();
-
-        self.configure_sharing(now);
-        self.configure_sysctls(now);
-        self.apply_changes(now);
-        self.save_state(now);
-        self.publish_checksums(now);
+        self.configure_parts(now);
 
         free_in_background(old);
         changes.iter().for_each(|line| log::info!("{line}"));
-        self.update_systemd();
         Ok(())
+    }
+
+    /// Sets the programs that checks and notifications may run.
+    pub(super) fn set_programs(&mut self, programs: Programs) {
+        let programs = Arc::new(programs);
+        self.notify.set_programs(Arc::clone(&programs));
+        self.checks.set_programs(programs);
+    }
+
+    /// Passes the monitor's new configuration to the other parts, at the start and in a reload.
+    pub(super) fn configure_parts(&mut self, now: Time) {
+        self.notify.configure(self.monitor.config());
+        self.addresses.watch(&self.monitor, &self.checks.engine);
+        let commands = self.addresses.update(&mut self.monitor, now);
+        self.checks.execute(commands, &self.monitor);
+
+        if let Some(kernel) = &mut self.kernel {
+            kernel.configure(&self.monitor, now);
+            if let Some(announcement) = &mut self.announcement {
+                announcement.configure(&mut self.monitor, kernel, now);
+            }
+        }
+        self.configure_sharing(now);
+        self.publish_checksums(now);
     }
 }
 
@@ -268,12 +314,12 @@ mod tests {
     use std::time::Duration;
 
     use clap::Parser;
-    use lvs_core::ipvs::table::Table;
     use lvs_core::sys::poll::Poll;
 
     use super::*;
     use crate::checks::outcome::{Outcome, Reason};
     use crate::commands::cli::{Action, Cli};
+    use crate::daemon::source::Source;
     use crate::monitor::{Monitor, SavedState};
     use crate::notify::Notifications;
 
@@ -303,12 +349,12 @@ mod tests {
         let (table, saved_state) = (Table::default(), SavedState::default());
         let (monitor, _) = Monitor::start(config, args.options(), saved_state, &table, 1, now);
         let notify = Notifications::new(None, true).unwrap();
-        let mut daemon = Daemon::new(monitor, None, None, notify, *args, 1).unwrap();
+        let mut daemon = Daemon::new(monitor, None, None, notify, Source::new(*args), 1).unwrap();
         daemon.set_programs(programs);
 
         daemon.monitor.observe(0, Outcome::Fail(Reason::Refused), now);
         write([81, 80]);
-        let reload = read(daemon.args.clone(), None, Scope::Config, daemon.monitor.current()).unwrap();
+        let reload = read(daemon.source.args.clone(), None, Scope::Config, daemon.monitor.current()).unwrap();
         daemon.reload(Ok(reload), now).unwrap();
         daemon.notify.finish();
         let end = clock::now() + Duration::from_secs(10);

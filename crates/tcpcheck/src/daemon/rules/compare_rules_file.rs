@@ -9,9 +9,10 @@ use lvs_core::sys::poll::Interest;
 use lvs_core::sys::process::background_task::Background;
 use lvs_core::time::Time;
 
-use crate::daemon::control_requests::StatusRequest;
-use crate::daemon::{Daemon, RULES_FILE};
-use crate::rules::FileComparison;
+use crate::daemon::RULES_FILE;
+use crate::daemon::requests::StatusRequest;
+use crate::engine::Engine;
+use crate::rules::{FileComparison, Rules};
 
 const STACK_BYTES: usize = 1 << 20;
 /// How long a `status` request waits for the file.
@@ -29,66 +30,63 @@ pub(in crate::daemon) struct RulesFileReader {
 }
 
 impl RulesFileReader {
-    /// Returns when [`Daemon::finish_file_comparison`] must run even if the read has not finished.
+    /// Returns when [`Self::finish`] must run even if the read has not finished.
     pub(in crate::daemon) fn deadline(&self) -> Option<Time> {
-        let (_, deadline) = self.read.as_ref()?;
-        (!self.waiting.is_empty() || !self.queued.is_empty()).then_some(*deadline)
+        let has_requests = !self.waiting.is_empty() || !self.queued.is_empty();
+        has_requests.then(|| self.read.as_ref().map_or(Time::ZERO, |(_, deadline)| *deadline))
     }
-}
 
-impl Daemon {
-    /// Responds to a `status` request as soon as the rules file has been read.
-    pub(in crate::daemon) fn respond_after_file_comparison(&mut self, request: StatusRequest, now: Time) {
-        self.rules_file.queued.push(request);
-        self.start_file_comparison(now);
+    /// Makes a `status` request wait for the next comparison.
+    pub(in crate::daemon) fn queue(
+        &mut self,
+        request: StatusRequest,
+        rules: &Rules,
+        engine: &Engine,
+        now: Time,
+    ) {
+        self.queued.push(request);
+        self.start(rules, engine, now);
     }
 
     /// Starts comparing the rules file with the running table as it is now, unless a comparison is in progress.
-    pub(super) fn start_file_comparison(&mut self, now: Time) {
-        let (Some(rules), None) = (&self.rules, &self.rules_file.read) else { return };
-        self.rules_file.waiting = take(&mut self.rules_file.queued);
+    pub(in crate::daemon) fn start(&mut self, rules: &Rules, engine: &Engine, now: Time) {
+        if self.read.is_some() {
+            return;
+        }
+        self.waiting.append(&mut self.queued);
         let running = rules.running().clone();
         let read = Background::spawn("rules", STACK_BYTES, move || FileComparison::read(&running));
-        match read.and_then(|read| self.engine.watch(&read, RULES_FILE, Interest::Read).map(|()| read)) {
-            Ok(read) => self.rules_file.read = Some((read, now + READ_TIMEOUT)),
-            Err(e) => {
-                log::debug!("cannot start the thread that reads the rules file: {e}");
-                self.use_file_comparison(None, now);
-            }
+        match read.and_then(|read| engine.watch(&read, RULES_FILE, Interest::Read).map(|()| read)) {
+            Ok(read) => self.read = Some((read, now + READ_TIMEOUT)),
+            Err(e) => log::debug!("cannot start the thread that reads the rules file: {e}"),
         }
     }
 
-    /// Uses the result of the comparison. If it takes too long, the waiting requests get their responses without it.
-    pub(in crate::daemon) fn finish_file_comparison(&mut self, now: Time) {
-        let reader = &mut self.rules_file;
-        let Some((read, deadline)) = &reader.read else { return };
-        match read.value() {
-            Err(TryRecvError::Empty) if now < *deadline => {}
-            Err(TryRecvError::Empty) => {
-                reader.waiting.append(&mut reader.queued);
-                self.use_file_comparison(None, now);
+    /// Returns the result of the comparison with the requests that wait for it. If the read takes too long, the result
+    /// is one without the file.
+    pub(in crate::daemon) fn finish(
+        &mut self,
+        rules: &Rules,
+        engine: &Engine,
+        now: Time,
+    ) -> Option<(FileComparison, Vec<StatusRequest>)> {
+        let result = self.read.as_ref().map(|(read, deadline)| (read.value(), *deadline));
+        let comparison = match result {
+            Some((Err(TryRecvError::Empty), deadline)) if now < deadline => return None,
+            Some((Err(TryRecvError::Empty), _)) | None => {
+                self.waiting.append(&mut self.queued);
+                None
             }
-            result => {
-                reader.read = None;
-                self.use_file_comparison(result.ok(), now);
-                if !self.rules_file.queued.is_empty() {
-                    self.start_file_comparison(now);
-                }
+            Some((result, _)) => {
+                self.read = None;
+                result.ok()
             }
-        }
-    }
+        };
 
-    fn use_file_comparison(&mut self, comparison: Option<FileComparison>, now: Time) {
-        let Some(rules) = &mut self.rules else { return };
-        let comparison = comparison.unwrap_or_else(|| FileComparison::without_file(rules.running()));
-        if let Some(save) = comparison.save {
-            rules.record_save(save, now);
+        let requests = take(&mut self.waiting);
+        if !self.queued.is_empty() {
+            self.start(rules, engine, now);
         }
-        if comparison.loaded.is_some() {
-            self.loaded_config = comparison.loaded;
-        }
-        for request in take(&mut self.rules_file.waiting) {
-            self.respond_with_status(request, Some(comparison.unsaved_changes));
-        }
+        Some((comparison.unwrap_or_else(|| FileComparison::without_file(rules.running())), requests))
     }
 }

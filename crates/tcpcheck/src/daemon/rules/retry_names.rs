@@ -18,8 +18,10 @@ use lvs_core::sys::resolver::Lookups;
 use lvs_core::time::Time;
 use lvs_protocol::running_table::Store;
 
-use crate::daemon::Daemon;
-use crate::daemon::event_loop::NAMES;
+use crate::daemon::NAMES;
+use crate::daemon::source::Source;
+use crate::engine::Engine;
+use crate::kernel::Kernel;
 use crate::rules::Resolved;
 
 const STACK_BYTES: usize = 1 << 20;
@@ -48,6 +50,39 @@ impl NameRetry {
     pub(in crate::daemon) fn deadline(&self) -> Option<Time> {
         let Self::Due(due) = self else { return None };
         Some(*due)
+    }
+
+    /// Starts an attempt.
+    pub(in crate::daemon) fn start(
+        &mut self,
+        source: &Source,
+        kernel: Option<&Kernel>,
+        engine: &Engine,
+        now: Time,
+    ) {
+        let attempt = Attempt {
+            path: source.args.config.clone(),
+            loaded: source.loaded.clone(),
+            has_running_table: source.args.rules.is_some(),
+            services_of_others: kernel.map(|kernel| kernel.owner.services_of_others()).unwrap_or_default(),
+        };
+
+        let work =
+            Background::spawn("names", STACK_BYTES, move || attempt.run().unwrap_or(Outcome::Incomplete));
+        let watched = work.and_then(|work| engine.watch(&work, NAMES, Interest::Read).map(|()| work));
+        *self = watched.map_or(Self::Due(now + RETRY_INTERVAL), Self::Running);
+    }
+
+    /// Takes the result of an attempt, and schedules the next one. Returns true if the file has no errors any longer.
+    pub(in crate::daemon) fn finish(&mut self, now: Time) -> bool {
+        let Self::Running(work) = self else { return false };
+        let outcome = work.value();
+        *self = match outcome {
+            Err(TryRecvError::Empty) => return false,
+            Err(TryRecvError::Disconnected) | Ok(Outcome::Incomplete) => Self::Due(now + RETRY_INTERVAL),
+            Ok(Outcome::OtherErrors | Outcome::Complete) => Self::Idle,
+        };
+        matches!(outcome, Ok(Outcome::Complete))
     }
 }
 
@@ -95,45 +130,5 @@ impl Attempt {
         }
         let has_errors = parsed.findings.iter().any(|finding| finding.severity == Severity::Error);
         Some(if has_errors { Outcome::OtherErrors } else { Outcome::Complete })
-    }
-}
-
-impl Daemon {
-    /// Starts an attempt.
-    pub(in crate::daemon) fn retry_names(&mut self, now: Time) {
-        let attempt = Attempt {
-            path: self.args.config.clone(),
-            loaded: self.loaded_config.clone(),
-            has_running_table: self.rules.is_some(),
-            services_of_others: self
-                .table
-                .iter()
-                .flat_map(|table| table.owner.services_of_others())
-                .collect(),
-        };
-
-        let work =
-            Background::spawn("names", STACK_BYTES, move || attempt.run().unwrap_or(Outcome::Incomplete));
-        let watched = work.and_then(|work| self.engine.watch(&work, NAMES, Interest::Read).map(|()| work));
-        self.name_retry = watched.map_or(NameRetry::Due(now + RETRY_INTERVAL), NameRetry::Running);
-    }
-
-    /// Applies what an attempt has found, and schedules the next one.
-    pub(in crate::daemon) fn finish_name_retry(&mut self, now: Time) {
-        let NameRetry::Running(work) = &self.name_retry else { return };
-        self.name_retry = match work.value() {
-            Err(TryRecvError::Empty) => return,
-            Err(TryRecvError::Disconnected) | Ok(Outcome::Incomplete) => NameRetry::Due(now + RETRY_INTERVAL),
-            Ok(Outcome::OtherErrors) => NameRetry::Idle,
-            Ok(Outcome::Complete) => {
-                log::info!("all host names of {} have resolved", self.args.config);
-                if self.rules.is_none() {
-                    self.runtime.request_reload(None);
-                    self.handle_runtime_events();
-                }
-                NameRetry::Idle
-            }
-        };
-        self.apply_stored_edits(now);
     }
 }

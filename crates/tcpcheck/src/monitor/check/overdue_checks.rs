@@ -9,7 +9,6 @@ use smallvec::SmallVec;
 
 use crate::checks::outcome::Outcome;
 use crate::checks::response_times::{Pace, ResponseTimes};
-use crate::config::per_service::PerService;
 use crate::monitor::{Monitor, MonitoredCheck, MonitoredService};
 
 /// Returns the worst pace among the checks that count for a real server, or `None` if its service lacks the option.
@@ -29,11 +28,6 @@ pub(in crate::monitor) fn pace(
 }
 
 impl Monitor {
-    /// Changes `--suspect-after`. The reload that follows applies it to all services.
-    pub(crate) fn set_suspect_after(&mut self, times: PerService<Duration>) {
-        self.options.suspect_after = times;
-    }
-
     /// Returns the shortest `--suspect-after` of any virtual server.
     pub(crate) fn shortest_suspect_after(&self) -> Option<Duration> {
         self.services().iter().filter_map(MonitoredService::suspect_after).min()

@@ -146,7 +146,6 @@ impl Monitor {
         commands.extend(monitor.stop_unneeded_standbys(now));
         monitor.restore_manual_edits(saved_state.edits, found);
         monitor.restore_service_edits(saved_state.service_edits.into_iter().filter(|edit| edit.is_in(found)));
-        monitor.restart_grace_periods(&weights);
         monitor.restore_steadiness(now);
         monitor.continue_slow_starts(&weights, now);
         monitor.add_startup_events(&serving);
@@ -254,6 +253,7 @@ impl Monitor {
             services.push(MonitoredService::new(&self.config, vs, keys, &self.options, quorum, &server));
         }
         self.services = Services::new(services);
+        self.is_unsaved = true;
     }
 
     /// Sets the state of every real server from its checks and the list of drained servers.

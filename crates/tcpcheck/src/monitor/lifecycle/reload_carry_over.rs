@@ -71,7 +71,6 @@ impl Monitor {
         // The indexes of virtual servers change, so the daemon must suspend checks again.
         let suspended = std::mem::take(&mut self.suspended);
         self.deferred = DeferredServices::default();
-        self.reset_timers.clear();
         self.overdue_services.clear();
         let edits = self.manual_edits().map(|(op, weight)| (op.clone(), weight)).collect();
         let service_edits: Vec<_> = self.service_edits().cloned().collect();

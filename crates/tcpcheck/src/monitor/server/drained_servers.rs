@@ -26,24 +26,14 @@ impl Monitor {
         self.drains.evacuated().iter().filter(|server| self.services_with(**server).next().is_some())
     }
 
-    /// Iterates over the configured servers that a roll has drained, and that are not evacuated.
-    pub(crate) fn rolling_servers(&self) -> impl Iterator<Item = Drained> {
-        let rolling = self.drains.of_rolls().difference(self.drains.evacuated()).copied();
-        rolling.filter(|server| self.services_with(*server).next().is_some())
-    }
-
-    /// Iterates over the [rolling servers](Self::rolling_servers) of persistent services.
+    /// Iterates over the servers of persistent services that a roll has drained, and that are not evacuated.
     pub(crate) fn rolling_sticky_servers(&self) -> impl Iterator<Item = Drained> {
-        let is_sticky = |index: usize| self.config.virtual_servers[index].persistence.is_some();
-        self.rolling_servers().filter(move |server| self.services_with(*server).any(is_sticky))
-    }
-
-    /// Makes the next write of the table decide again whether the rolling servers that are down stay listed.
-    pub(crate) fn review_rolling_servers(&mut self) {
-        let affected: Vec<_> = self.rolling_servers().flat_map(|server| self.services_with(server)).collect();
-        for vs in affected {
-            self.services.edit(vs as u32);
-        }
+        let is_sticky = |index: usize| {
+            let service = &self.services()[index];
+            service.keys().iter().any(|key| service.options(key).persistence.is_some())
+        };
+        let rolling = self.drains.of_rolls().difference(self.drains.evacuated()).copied();
+        rolling.filter(move |server| self.services_with(*server).any(is_sticky))
     }
 
     /// Returns the numbers of the running checks that keep a server down where it is not drained.

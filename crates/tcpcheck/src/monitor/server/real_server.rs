@@ -9,7 +9,6 @@ use super::steadiness::Recovery;
 use crate::checks::outcome::Reason;
 use crate::monitor::MonitoredCheck;
 use crate::monitor::check::vip_probes::{Purpose, VipProbe};
-use crate::monitor::service::grace_period::GracePeriod;
 
 /// The current outage of a server that had clients when it failed.
 #[derive(Clone, Copy, Debug)]
@@ -33,7 +32,6 @@ pub(crate) struct MonitoredServer {
     slow_at: Option<Time>,
     coping_since: Time,
     recovery: Recovery,
-    grace_period: GracePeriod,
     qualified: bool,
     unproven: bool,
     unreported: bool,
@@ -55,7 +53,6 @@ impl MonitoredServer {
             slow_at: None,
             coping_since: now,
             recovery: Recovery::None,
-            grace_period: if serves { GracePeriod::Unused } else { GracePeriod::Over },
             qualified: kept,
             unproven: false,
             unreported: false,
@@ -132,14 +129,6 @@ impl MonitoredServer {
         (self.coping_since, self.recovery) = (coping_since, recovery);
     }
 
-    pub(crate) fn grace_period(&self) -> GracePeriod {
-        self.grace_period
-    }
-
-    pub(in crate::monitor) fn set_grace_period(&mut self, period: GracePeriod) {
-        self.grace_period = period;
-    }
-
     /// Returns true if each of the server's checks has passed at some time. A pass of the probe stands for its standby.
     pub(in crate::monitor) fn has_passed_all(&self, checks: &[Option<MonitoredCheck>]) -> bool {
         let has_passed =
@@ -180,7 +169,7 @@ impl MonitoredServer {
     }
 
     /// Returns true if the server counts as down only because of `alpha` and no event has reported that.
-    pub(in crate::monitor) fn is_unproven(&self) -> bool {
+    pub(crate) fn is_unproven(&self) -> bool {
         self.unproven
     }
 

@@ -95,7 +95,7 @@ impl SlowStarts {
 
 impl Monitor {
     /// Advances the weights of servers in slow start.
-    pub(in crate::monitor) fn advance_slow_starts(&mut self, now: Time) {
+    pub(crate) fn advance_slow_starts(&mut self, now: Time) {
         for (id, share) in self.slow_starts.tick(now) {
             self.services.edit_server(id).set_share(share);
         }

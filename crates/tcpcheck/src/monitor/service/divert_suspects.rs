@@ -43,17 +43,6 @@ impl Evidence {
     }
 }
 
-/// What the sysctl `expire_quiescent_template` means for the suspects of persistent services.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(in crate::monitor) struct StickyPolicy {
-    /// True if the sysctl is known to be 0. It is read only while there are suspects.
-    keeps_bound_clients: bool,
-    /// True if `--reset-after` needs the sysctl. It must not move the clients of a server that is not down.
-    spares_suspects: bool,
-    /// True if a roll or an evacuation may turn the sysctl on at any time. It is read only while a server is overdue.
-    has_roll: bool,
-}
-
 /// Returns true if the evidence that a real server is down outweighs the cost of moving its clients. Weak evidence
 /// suffices only where weight 0 moves no session.
 pub(super) fn may_divert(
@@ -61,24 +50,17 @@ pub(super) fn may_divert(
     rs: u32,
     checks: &[Option<MonitoredCheck>],
     weight: u64,
-    sticky: StickyPolicy,
+    keeps_bound_clients: bool,
 ) -> bool {
-    let Some((reason, evidence)) = suspicion(service, rs, checks) else { return false };
+    let Some((_, evidence)) = suspicion(service, rs, checks) else { return false };
     // A manual edit may have changed the scheduler or the persistence, on which the cost depends.
     if weight == 0 || !service.edits().services.is_empty() {
         return false;
     }
     let vs = service.config();
-    let is_spared = sticky.spares_suspects || sticky.has_roll && matches!(reason, Reason::Overdue(_));
-    if vs.persistence.is_some() && is_spared {
-        return false;
-    }
-
     let is_strong = evidence == Evidence::Strong;
     match vs.scheduler.as_str() {
-        _ if ignores_client_identity(service) => {
-            is_strong || vs.persistence.is_none() || sticky.keeps_bound_clients
-        }
+        _ if ignores_client_identity(service) => is_strong || vs.persistence.is_none() || keeps_bound_clients,
         // A director that returns from a network gap must hash like its peer, or it breaks the connections that began there.
         "mh" => is_strong || evidence == Evidence::Witnessed && hashes_each_connection(service),
         "lblc" | "lblcr" | "ovf" => is_strong,
@@ -164,23 +146,9 @@ impl Monitor {
             && self.server(id).checks().any(|own| own == check)
     }
 
-    /// Records whether the kernel keeps persistent clients on a server with weight 0.
+    /// Records whether the admin's sysctl keeps persistent clients on a server with weight 0.
     pub(crate) fn set_keeps_bound_clients(&mut self, keeps: bool) {
-        self.set_sticky_policy(StickyPolicy { keeps_bound_clients: keeps, ..self.sticky_policy });
-    }
-
-    /// Records whether the suspects of persistent services must keep their weights.
-    pub(crate) fn spare_sticky_suspects(&mut self, spares: bool) {
-        self.set_sticky_policy(StickyPolicy { spares_suspects: spares, ..self.sticky_policy });
-    }
-
-    /// Records whether a roll or an evacuation is running on this host.
-    pub(crate) fn set_has_roll(&mut self, has_roll: bool) {
-        self.set_sticky_policy(StickyPolicy { has_roll, ..self.sticky_policy });
-    }
-
-    fn set_sticky_policy(&mut self, policy: StickyPolicy) {
-        if std::mem::replace(&mut self.sticky_policy, policy) == policy {
+        if std::mem::replace(&mut self.keeps_bound_clients, keeps) == keeps {
             return;
         }
         let suspected = self.checks.iter().flatten().filter(|check| check.suspicion.is_some());

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use lvs_core::conf::Config;
 use lvs_core::conf::model::{RealServer, VirtualServer};
-use lvs_core::desired::{self, ServiceHealth};
-use lvs_core::ipvs::table::{ServiceEntry, ServiceKey};
+use lvs_core::desired::ServiceHealth;
+use lvs_core::ipvs::table::ServiceKey;
 
 use super::capacity::{Decision, FailOpenEffect};
 use super::manual_edits::edit::ManualEdits;
@@ -118,7 +118,7 @@ impl MonitoredService {
         each.map(|((rs, config), server)| (ServerId { vs: self.index, rs }, config, server))
     }
 
-    pub(in crate::monitor) fn server(&self, rs: u32) -> &MonitoredServer {
+    pub(crate) fn server(&self, rs: u32) -> &MonitoredServer {
         &self.servers[rs as usize]
     }
 
@@ -182,14 +182,6 @@ impl MonitoredService {
 
     pub(crate) fn event(&self, kind: EventKind) -> Event {
         Event { vs: self.index, service: name(self.config()), kind }
-    }
-
-    /// Returns the desired state of each IPVS service, including the manual edits.
-    pub(in crate::monitor) fn entries(&self) -> impl Iterator<Item = (ServiceKey, ServiceEntry)> {
-        desired::entries(self.config(), &self.health(), &self.keys).map(|(key, mut entry)| {
-            self.apply_manual_edits(key, &mut entry);
-            (key, entry)
-        })
     }
 
     /// Updates the quorum, and adds an event if there is a change to report.

@@ -53,7 +53,7 @@ fn brake_never_adds_a_down_server() {
     let mut before = Fixture::new(&text);
     ["10.0.0.1", "10.0.0.2", "10.0.0.3"].iter().for_each(|host| before.fail_server(host));
     assert_eq!(before.servers(80), "4");
-    let mut b = Fixture::start(&text, &before.table, options.clone());
+    let mut b = Fixture::start(&text, before.table(), options.clone());
     assert_eq!(b.servers(80), "4");
     assert!(!b.log.iter().any(|s| s.contains("BRAKE")), "{:?}", b.log);
     b.fail_server("10.0.0.4");
@@ -73,7 +73,7 @@ fn brake_keeps_servers_of_existing_table() {
     let four: Vec<_> = (1..=4).map(|n| server(&format!("10.0.0.{n} 80"), "")).collect();
     let text = service("10.0.0.100 80", "", &four);
     let options = Options { brake_percent: Some(50), ..Options::default() };
-    let mut b = Fixture::start(&text, &Fixture::new(&text).table, options);
+    let mut b = Fixture::start(&text, Fixture::new(&text).table(), options);
     (1..=4).for_each(|n| b.fail_server(&format!("10.0.0.{n}")));
     assert_eq!(b.servers(80), "3 4");
 }

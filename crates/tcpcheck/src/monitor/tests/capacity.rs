@@ -46,11 +46,11 @@ proptest! {
     ) {
         let options = Options { brake_percent: Some(percent), ..Options::default() };
         let mut fixture = Fixture::start(&text, &Table::default(), options);
-        let all = servers_with_clients(&fixture.table);
+        let all = servers_with_clients(fixture.table());
         let limit = (all * usize::from(percent) / 100).max(1);
         for step in steps {
             advance(&mut fixture, step);
-            prop_assert!(all - servers_with_clients(&fixture.table) <= limit);
+            prop_assert!(all - servers_with_clients(fixture.table()) <= limit);
         }
     }
 
@@ -77,7 +77,7 @@ proptest! {
         let mut fixture = Fixture::start(&text, &Table::default(), options);
         for step in steps {
             advance(&mut fixture, step);
-            prop_assert!(servers_with_clients(&fixture.table) > 0);
+            prop_assert!(servers_with_clients(fixture.table()) > 0);
         }
     }
 }

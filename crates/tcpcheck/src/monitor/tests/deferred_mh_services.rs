@@ -19,9 +19,9 @@ fn service_is_added_after_last_outcome() {
         let mut fixture = announcing(&pair(HASHED), &Table::default(), Options::default());
         fixture.outcomes("10.0.0.1", &[pass(), pass()]);
         assert_eq!(fixture.servers(80), "no service");
-        let mut whole = fixture.monitor.table();
-        fixture.monitor.order_for_mh(&mut whole);
-        assert_eq!(whole, Table::default(), "a resync does not add it either");
+        fixture.monitor.mark_all();
+        fixture.flush();
+        assert_eq!(fixture.servers(80), "no service", "a resync does not add it either");
         fixture.outcomes("10.0.0.2", &[last]);
         assert_eq!(fixture.servers(80), servers);
     }
@@ -42,7 +42,7 @@ fn existing_and_non_mh_services_do_not_wait() {
     let mut found = Fixture::new(&pair("lb_algo mh"));
     found.fail_server("10.0.0.1");
     found.fail_server("10.0.0.2");
-    for (more, found) in [(HASHED, found.table), ("alpha", Table::default())] {
+    for (more, found) in [(HASHED, found.table().clone()), ("alpha", Table::default())] {
         let mut fixture = announcing(&pair(more), &found, Options::default());
         fixture.pass_server("10.0.0.1");
         assert_eq!(fixture.servers(80), "1", "{more}");

@@ -32,7 +32,7 @@ fn a_suspect_gets_no_new_clients_until_a_check_passes() {
     b.pass_server("10.0.0.1");
     b.pass_server("10.0.0.2");
     let has_fallback =
-        |b: &Fixture| b.table.services.values().next().unwrap().service.flags == ServiceFlags::SCHED_1;
+        |b: &Fixture| b.table().services.values().next().unwrap().service.flags == ServiceFlags::SCHED_1;
     assert_eq!(b.suspect(0, Some(Reason::Refused)), "1=0 2");
     assert!(has_fallback(&b));
     assert_eq!(b.suspect(1, Some(Reason::Refused)), "1=0 2", "the last server is never diverted");
@@ -98,14 +98,17 @@ fn silence_diverts_a_persistent_service_only_while_no_session_moves() {
 #[test]
 fn sticky_suspect_keeps_its_weight_while_the_sysctl_is_borrowed() {
     for (lines, expected) in [("persistence_timeout 60", "1 2"), ("", "1=0 2")] {
-        let mut b = Fixture::new(&weighted("rr", lines, &[1, 1]));
+        let sticky = [server("10.0.0.3 80", ""), server("10.0.0.4 80", "")];
+        let text =
+            weighted("rr", lines, &[1, 1]) + &service("10.0.0.100 81", "persistence_timeout 60", &sticky);
+        let options = Options { reset_after: Some(Duration::from_secs(30)).into(), ..Options::default() };
+        let mut b = Fixture::start(&text, &Table::default(), options);
         assert_eq!(b.suspect(0, Some(Reason::Refused)), "1=0 2");
 
-        for (spares, expected) in [(true, expected), (false, "1=0 2")] {
-            b.monitor.spare_sticky_suspects(spares);
-            b.flush();
-            assert_eq!(b.servers(80), expected, "{lines}");
-        }
+        b.fail_server("10.0.0.3");
+        assert_eq!((b.cycle.sysctls.template, b.servers(80).as_str()), (true, expected), "{lines}");
+        b.pass_server("10.0.0.3");
+        assert_eq!((b.cycle.sysctls.template, b.servers(80).as_str()), (false, "1=0 2"), "{lines}");
     }
 }
 

@@ -52,7 +52,7 @@ fn dynamic_weight_survives_restart_and_reload() {
     before.flush();
     assert_eq!(before.servers(80), "1=0 2=0");
 
-    let mut after = Fixture::start(&text, &before.table, Options::default());
+    let mut after = Fixture::start(&text, before.table(), Options::default());
     assert_eq!(after.servers(80), "1=0 2=0");
     after.pass_server("10.0.0.1");
     assert_eq!(after.servers(80), "1=0 2=0", "a check without a weight changes nothing");
@@ -66,7 +66,7 @@ fn dynamic_weight_survives_restart_and_reload() {
 
     // A weight of 0 from a handover or a drain is not treated as a dynamic weight.
     let start = |saved_state| {
-        Monitor::start(config(&text), Options::default(), saved_state, &before.table, 1, Time::ZERO).0
+        Monitor::start(config(&text), Options::default(), saved_state, before.table(), 1, Time::ZERO).0
     };
     let weights = |m: Monitor| m.services()[0].health().servers.iter().map(|h| h.weight).collect::<Vec<_>>();
     let temporary = SavedState { zero_weights_are_temporary: true, ..SavedState::default() };

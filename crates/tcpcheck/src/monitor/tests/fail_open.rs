@@ -55,15 +55,15 @@ fn drain(fixture: &mut Fixture, list: &str) -> String {
 fn restart(fixture: &mut Fixture, text: &str) {
     let saved = fixture.monitor.saved_state();
     fixture.monitor =
-        Monitor::start(config(text), options(FailOpen::On), saved, &fixture.table, 1, fixture.now).0;
+        Monitor::start(config(text), options(FailOpen::On), saved, fixture.table(), 1, fixture.now).0;
 }
 
 /// Asserts that the table has these servers after every single attempt.
 #[track_caller]
 fn assert_stays(fixture: &mut Fixture, pattern: &str, expected: &str) {
-    let writes = fixture.writes;
+    let writes = fixture.cycle.kernel.log().len();
     assert_eq!(run(fixture, 5, pattern), expected);
-    assert_eq!(fixture.writes, writes, "{:#?}", fixture.log);
+    assert_eq!(fixture.cycle.kernel.log().len(), writes, "{:#?}", fixture.log);
 }
 
 #[test]
@@ -256,7 +256,7 @@ fn can_be_turned_on_and_off_during_a_peak() {
     assert_eq!(run(&mut fixture, 60, "ssss").len(), 1);
     assert_eq!(snapshot(&fixture.monitor, 0, 0, true, fixture.now).services[0].fail_open_would_keep, Some(4));
     for (mode, count) in [(FailOpen::On, 4), (FailOpen::Off, 1)] {
-        fixture.monitor.set_fail_open(mode);
+        fixture.monitor.set_options(options(mode));
         fixture.reload(&file(&[1; 4]));
         assert_eq!(fixture.servers(80).split(' ').count(), count);
     }

@@ -69,7 +69,7 @@ fn restart_does_not_take_it_for_healthy() {
     let text = file(80, &[1, 1]) + &file(81, &[1, 1, 1]);
     let mut b = both_failed(&text);
     assert!(b.is_unsaved);
-    b.monitor = Monitor::start(config(&text), options(), b.monitor.saved_state(), &b.table, 1, b.now).0;
+    b.monitor = Monitor::start(config(&text), options(), b.monitor.saved_state(), b.table(), 1, b.now).0;
     b.log.clear();
     b.flush();
     assert_eq!([b.servers(80), b.servers(81)], ["1", "3"], "the services share its check");

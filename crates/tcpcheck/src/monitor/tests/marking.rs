@@ -11,7 +11,8 @@ use crate::config::options::{FailOpen, Via};
 
 fn play(fixture: &mut Fixture, step: Step) {
     fixture.now = fixture.now + Duration::from_secs(1);
-    let unused = |key: &ServiceKey| !fixture.table.services.contains_key(key);
+    let table = fixture.cycle.reconciler.table();
+    let unused = |key: &ServiceKey| !table.services.contains_key(key);
     random_steps::play(&mut fixture.monitor, step, unused, fixture.now);
 }
 
@@ -20,12 +21,10 @@ fn compare_with_settling_all(text: &str, steps: Vec<Step>, options: &Options) ->
     for step in steps {
         play(&mut marked, step.clone());
         play(&mut all, step);
-        for vs in 0..all.monitor.services().len() {
-            all.monitor.services.edit(vs as u32);
-        }
+        all.monitor.mark_all();
         marked.flush();
         all.flush();
-        prop_assert_eq!(&marked.table, &all.table);
+        prop_assert_eq!(marked.table(), all.table());
         prop_assert_eq!(&marked.log, &all.log);
     }
     Ok(())

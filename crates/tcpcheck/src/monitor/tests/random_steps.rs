@@ -91,6 +91,6 @@ pub(crate) fn play(monitor: &mut Monitor, step: Step, unused: impl Fn(&ServiceKe
             monitor.reload(NextConfig::new(&monitor.current(), config(&text)), 2, now);
             monitor.defer_new_mh_services(unused, now);
         }
-        Step::Wait => monitor.tick(now),
+        Step::Wait => monitor.advance_slow_starts(now),
     }
 }

@@ -45,13 +45,12 @@ fn reload_does_not_restart_unchanged_checks() {
 #[test]
 fn reload_removes_only_deconfigured_services() {
     let other = pair("").replace("10.0.0.100 80", "10.0.0.100 81");
-    let mut b = Fixture::new(&(pair("") + &other));
     let foreign = ServiceKey::tcp(std::net::Ipv4Addr::new(9, 9, 9, 9), 9);
-    let entry = b.table.services.values().next().unwrap().clone();
-    b.table.services.insert(foreign, entry);
+    let found = Fixture::new(&pair("").replace("10.0.0.100 80", "9.9.9.9 9"));
+    let mut b = Fixture::start(&(pair("") + &other), found.table(), Options::default());
     b.reload(&other);
     assert_eq!((b.servers(80).as_str(), b.servers(81).as_str()), ("no service", "1 2"));
-    assert!(b.table.services.contains_key(&foreign));
+    assert!(b.table().services.contains_key(&foreign));
 }
 
 #[test]

@@ -9,8 +9,8 @@ fn restart_does_not_change_the_table() {
         before.pass_server("10.0.0.1");
         before.pass_server("10.0.0.2");
         before.fail_server("10.0.0.2");
-        let after = Fixture::start(&pair(flags), &before.table, Options::default());
-        assert_eq!(after.table, before.table, "{flags}");
+        let after = Fixture::start(&pair(flags), before.table(), Options::default());
+        assert_eq!(after.table(), before.table(), "{flags}");
         assert_eq!(after.log, Vec::<String>::new(), "{flags}");
     }
 }
@@ -19,7 +19,7 @@ fn restart_does_not_change_the_table() {
 fn down_server_recovers_on_first_pass_after_restart() {
     let mut before = Fixture::new(&pair(""));
     before.fail_server("10.0.0.2");
-    let mut after = Fixture::start(&pair(""), &before.table, Options::default());
+    let mut after = Fixture::start(&pair(""), before.table(), Options::default());
     assert_eq!(after.servers(80), "1");
     after.pass_server("10.0.0.2");
     assert_eq!(after.servers(80), "1 2");
@@ -36,7 +36,7 @@ fn unknown_bfd_session_does_not_keep_server_down() {
     for (bfd, then) in [("", "1 2"), ("alpha", "2")] {
         let mut before = Fixture::new(&of(""));
         before.fail_server("10.0.0.1");
-        let mut b = Fixture::start(&of(bfd), &before.table, Options::default());
+        let mut b = Fixture::start(&of(bfd), before.table(), Options::default());
         assert_eq!(b.servers(80), "2");
         let is_bfd = |c: &MonitoredCheck| matches!(*c.key.task, Task::Bfd(_));
         let check = b.monitor.numbered_checks().find(|(_, c)| is_bfd(c)).unwrap().0;
@@ -58,8 +58,8 @@ fn startup_removes_deconfigured_services() {
     let new = pair("").replace("10.0.0.100 80", "10.0.0.100 81");
     let saved_state = SavedState { owned, ..SavedState::default() };
     let options = Options::default();
-    let (monitor, _) = Monitor::start(config(&new), options, saved_state, &old.table, 1, Time::ZERO);
-    let mut b = Fixture::unsettled(monitor, old.table, Time::ZERO);
+    let (monitor, _) = Monitor::start(config(&new), options, saved_state, old.table(), 1, Time::ZERO);
+    let mut b = Fixture::unsettled(monitor, old.table().clone(), Time::ZERO);
     b.flush();
     assert_eq!((b.servers(80).as_str(), b.servers(81).as_str()), ("no service", "1 2"));
 }
@@ -74,8 +74,9 @@ fn services_of_invalid_block_stay_until_fixed() {
             owned: old.monitor.saved_state().owned.into_iter().collect(),
             ..SavedState::default()
         };
-        let (monitor, _) = Monitor::start(config, Options::default(), saved_state, &old.table, 1, Time::ZERO);
-        let mut b = Fixture::unsettled(monitor, old.table.clone(), Time::ZERO);
+        let (monitor, _) =
+            Monitor::start(config, Options::default(), saved_state, old.table(), 1, Time::ZERO);
+        let mut b = Fixture::unsettled(monitor, old.table().clone(), Time::ZERO);
         b.flush();
         b
     };
@@ -107,7 +108,7 @@ fn startup_events_require_rs_init_notifies() {
 
 #[test]
 fn table_of_another_program_stays_and_is_reported_once_it_is_checked() {
-    let table = Fixture::new(&pair("")).table;
+    let table = Fixture::new(&pair("")).table().clone();
     let start = |flags| {
         let saved_state =
             SavedState { foreign: table.services.keys().copied().collect(), ..SavedState::default() };
@@ -115,7 +116,7 @@ fn table_of_another_program_stays_and_is_reported_once_it_is_checked() {
             Monitor::start(config(&pair(flags)), Options::default(), saved_state, &table, 1, Time::ZERO);
         let mut fixture = Fixture::unsettled(monitor, table.clone(), Time::ZERO);
         fixture.flush();
-        assert_eq!(fixture.table, table);
+        assert_eq!(fixture.table(), &table);
         fixture
     };
     let gained = "10.0.0.100:80: quorum gained";

@@ -14,7 +14,7 @@ fn slow_start_ramps_weight() {
     assert_eq!(b.servers(80), "1 2=100");
     let mut weights = Vec::new();
     while let Some(when) = b.monitor.deadline() {
-        b.monitor.tick(when);
+        b.monitor.advance_slow_starts(when);
         b.flush();
         weights.push(b.servers(80).split([' ', '=']).nth(1).unwrap().parse::<u32>().unwrap());
         if weights.len() == 20 {
@@ -42,15 +42,15 @@ fn a_restart_does_not_end_a_slow_start() {
     let mut b = Fixture::start(&text, &Table::default(), options.clone());
     b.fail_server("10.0.0.1");
     b.pass_server("10.0.0.1");
-    b.monitor.tick(b.now + Duration::from_secs(3));
+    b.monitor.advance_slow_starts(b.now + Duration::from_secs(3));
     b.flush();
     assert_eq!(b.servers(80), "1=30 2=100");
-    let mut b = Fixture::start(&text, &b.table, options);
+    let mut b = Fixture::start(&text, b.table(), options);
     assert_eq!(b.servers(80), "1=30 2=100", "a restart moves no traffic");
-    b.monitor.tick(b.now + Duration::from_secs(5));
+    b.monitor.advance_slow_starts(b.now + Duration::from_secs(5));
     b.flush();
     assert_eq!(b.servers(80), "1=80 2=100");
-    b.monitor.tick(b.now + Duration::from_secs(7));
+    b.monitor.advance_slow_starts(b.now + Duration::from_secs(7));
     b.flush();
     assert_eq!((b.servers(80).as_str(), b.monitor.deadline()), ("1=100 2=100", None));
     b.fail_server("10.0.0.1");
@@ -68,11 +68,11 @@ fn slow_start_continues_when_group_is_split() {
     let mut b = Fixture::start(&(group + &file("group G")), &Table::default(), options);
     b.fail_server("10.0.0.1");
     b.pass_server("10.0.0.1");
-    b.monitor.tick(b.now + Duration::from_secs(3));
+    b.monitor.advance_slow_starts(b.now + Duration::from_secs(3));
     b.flush();
     b.reload(&vips.map(file).concat());
     for (seconds, weight) in [(5, "1=50"), (10, "1=100")] {
-        b.monitor.tick(b.now + Duration::from_secs(seconds));
+        b.monitor.advance_slow_starts(b.now + Duration::from_secs(seconds));
         b.flush();
         assert_eq!([80, 81].map(|port| b.servers(port)), [weight; 2]);
     }

@@ -148,6 +148,6 @@ fn settle_returns_a_change_together_with_its_event_and_only_once() {
 
     let [first, second] = [b.monitor.settle(), b.monitor.settle()];
 
-    assert_eq!((first.services.is_some(), first.reports.events.len()), (true, 1));
-    assert_eq!((second.services.is_some(), second.reports.events.len()), (false, 0));
+    assert_eq!((first.services.len(), first.reports.events.len()), (1, 1));
+    assert_eq!((second.services.len(), second.reports.events.len()), (0, 0));
 }

@@ -47,7 +47,7 @@ fn run_for(b: &mut Fixture, seconds: u64, hosts: &[Host]) -> String {
 
 fn restart(b: &mut Fixture, count: usize) {
     let config = config(&file(count, ""));
-    b.monitor = Monitor::start(config, options(), b.monitor.saved_state(), &b.table, 1, b.now).0;
+    b.monitor = Monitor::start(config, options(), b.monitor.saved_state(), b.table(), 1, b.now).0;
     b.flush();
     b.log.clear();
 }

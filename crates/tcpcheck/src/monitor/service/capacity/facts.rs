@@ -9,7 +9,7 @@ use crate::monitor::check::responses::{Response, has_error, responds};
 use crate::monitor::check::{overdue_checks, patient_checks};
 use crate::monitor::server::real_server::Failure;
 use crate::monitor::server::steadiness::Recovery;
-use crate::monitor::service::divert_suspects::{self, StickyPolicy};
+use crate::monitor::service::divert_suspects;
 use crate::monitor::{MonitoredCheck, MonitoredService};
 
 pub(in crate::monitor) struct ServiceFacts {
@@ -72,7 +72,7 @@ impl ServiceFacts {
 pub(in crate::monitor) fn collect(
     service: &MonitoredService,
     checks: &[Option<MonitoredCheck>],
-    sticky_policy: StickyPolicy,
+    keeps_bound_clients: bool,
     now: Time,
 ) -> ServiceFacts {
     let mut servers = Vec::new();
@@ -103,7 +103,7 @@ pub(in crate::monitor) fn collect(
             is_qualified: server.is_qualified(),
             pace: overdue_checks::pace(service, id.rs, checks),
             has_failed_probe: divert_suspects::has_failed_probe(server, checks),
-            may_divert: divert_suspects::may_divert(service, id.rs, checks, live_weight, sticky_policy),
+            may_divert: divert_suspects::may_divert(service, id.rs, checks, live_weight, keeps_bound_clients),
         });
     }
 

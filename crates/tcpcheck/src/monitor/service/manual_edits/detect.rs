@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use lvs_core::ipvs::plan::Op;
-use lvs_core::ipvs::table::{Forward, Server, Table, Tunnel};
+use lvs_core::ipvs::table::{Forward, Server, ServiceEntry, ServiceKey, Tunnel};
 
 use super::edit::same_options;
 
@@ -30,74 +30,87 @@ impl ServerEdits {
     }
 }
 
-/// Returns the edits between the `known` and the `found` table that deviate from `want`.
-///
-/// A service that has disappeared or lost all its servers counts as flushed, not as manually edited.
-pub(crate) fn changes(known: &Table, found: &Table, want: &Table, server_edits: ServerEdits) -> Vec<Op> {
-    let mut changes = Vec::new();
-    for (key, wanted) in &want.services {
-        let (Some(was), Some(is)) = (known.services.get(key), found.services.get(key)) else { continue };
-        if was == is || is.servers.is_empty() && !was.servers.is_empty() {
-            continue;
-        }
-        if !same_options(&is.service, &was.service) && !same_options(&is.service, &wanted.service) {
-            changes.push(Op::EditService(*key, is.service.clone()));
-        }
-        let endpoints: BTreeSet<_> = was.servers.keys().chain(is.servers.keys()).collect();
-        for endpoint in endpoints {
-            let (before, now) = (was.servers.get(endpoint), is.servers.get(endpoint));
-            let op = match (now, wanted.servers.get(endpoint)) {
-                _ if before == now => continue,
-                (Some(now), None) => Op::AddServer(*key, *endpoint, *now),
-                (Some(now), Some(wanted)) if server_edits.include(now, wanted) => {
-                    Op::EditServer(*key, *endpoint, *now)
-                }
-                (None, Some(_)) => Op::DelServer(*key, *endpoint),
-                _ => continue,
-            };
-            changes.push(op);
-        }
+/// A change that another program has made.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Edit {
+    pub op: Op,
+    /// The settings that an edit of a real server has replaced.
+    pub before: Option<Server>,
+}
+
+impl Edit {
+    /// Returns true if it has taken a server's weight away.
+    pub(crate) fn closes_server(&self) -> bool {
+        matches!(self.op, Op::EditServer(.., Server { weight: 0, .. }))
+            && self.before.is_some_and(|s| s.weight > 0)
     }
-    changes
+}
+
+/// Returns the edits between the `known` and the `found` state of a service.
+///
+/// A service that has lost all its servers counts as flushed, not as manually edited.
+pub(crate) fn edits(
+    key: ServiceKey,
+    known: Option<&ServiceEntry>,
+    found: &ServiceEntry,
+    server_edits: ServerEdits,
+) -> Vec<Edit> {
+    let (mut edits, empty) = (Vec::new(), ServiceEntry::new(found.service.clone()));
+    let known = known.unwrap_or(&empty);
+    if known == found || (found.servers.is_empty() && !known.servers.is_empty()) {
+        return edits;
+    }
+
+    if !same_options(&found.service, &known.service) {
+        edits.push(Edit { op: Op::EditService(key, found.service.clone()), before: None });
+    }
+    for endpoint in BTreeSet::from_iter(known.servers.keys().chain(found.servers.keys())) {
+        let before = known.servers.get(endpoint);
+        let op = match (before, found.servers.get(endpoint)) {
+            (None, Some(now)) => Op::AddServer(key, *endpoint, *now),
+            (Some(before), Some(now)) if server_edits.include(now, before) => {
+                Op::EditServer(key, *endpoint, *now)
+            }
+            (Some(_), None) => Op::DelServer(key, *endpoint),
+            _ => continue,
+        };
+        edits.push(Edit { op, before: before.copied() });
+    }
+    edits
 }
 
 #[cfg(test)]
 mod tests {
     use lvs_core::addr::{Endpoint, Family};
-    use lvs_core::ipvs::table::{Service, ServiceEntry, ServiceKey};
+    use lvs_core::ipvs::table::Service;
 
     use super::*;
 
-    /// A table with one service, and its servers with their weights.
-    fn table(servers: &[(u8, u32)]) -> Table {
-        let mut entry = ServiceEntry::new(Service::new("rr", Family::Inet));
+    /// A service, and its servers with their weights.
+    fn entry(servers: &[(u8, u32)]) -> ServiceEntry {
         let server = |(last, weight): &(u8, u32)| {
             (Endpoint::new([10, 0, 0, *last], 80), Server::new(Forward::Route, *weight))
         };
-        entry.servers = servers.iter().map(server).collect();
-        Table { services: [(ServiceKey::tcp([10, 0, 0, 100], 80), entry)].into() }
+        ServiceEntry {
+            service: Service::new("rr", Family::Inet),
+            servers: servers.iter().map(server).collect(),
+        }
     }
 
-    fn lines(known: &[(u8, u32)], found: &[(u8, u32)], want: &[(u8, u32)]) -> Vec<String> {
-        let ops = changes(&table(known), &table(found), &table(want), ServerEdits::Weight);
-        ops.iter()
-            .map(|op| op.to_string().replace(" -t 10.0.0.100:80 -r 10.0.0.", " ").replace(":80", ""))
-            .collect()
+    fn lines(known: &[(u8, u32)], found: &[(u8, u32)]) -> Vec<String> {
+        let key = ServiceKey::tcp([10, 0, 0, 100], 80);
+        let edits = edits(key, Some(&entry(known)), &entry(found), ServerEdits::Weight);
+        let shorten = |line: String| line.replace(" -t 10.0.0.100:80 -r 10.0.0.", " ").replace(":80", "");
+        edits.iter().map(|edit| shorten(edit.op.to_string())).collect()
     }
 
     #[test]
-    fn distinguishes_manual_edits_from_own_changes() {
+    fn each_difference_is_an_edit_unless_the_service_was_cleared() {
         let all = &[(1, 1), (2, 1)];
-        assert_eq!(lines(all, &[(1, 0), (2, 1)], all), ["-e 1 -g -w 0"]);
-        assert_eq!(lines(all, &[(2, 1), (9, 1)], all), ["-d 1", "-a 9 -g -w 1"]);
-        assert_eq!(
-            lines(&[(1, 0), (2, 1)], all, &[(1, 0), (2, 1)]),
-            ["-e 1 -g -w 1"],
-            "the weight was restored"
-        );
-        assert!(lines(all, &[(1, 1)], &[(1, 1)]).is_empty(), "the table is in the desired state");
-        assert!(lines(&[(1, 1)], &[(1, 1)], all).is_empty(), "the kernel rejected our own operation");
-        assert!(lines(all, &[], all).is_empty(), "an empty service was cleared");
-        assert!(changes(&table(all), &Table::default(), &table(all), ServerEdits::Weight).is_empty());
+        assert_eq!(lines(all, &[(1, 0), (2, 1)]), ["-e 1 -g -w 0"]);
+        assert_eq!(lines(all, &[(2, 1), (9, 1)]), ["-d 1", "-a 9 -g -w 1"]);
+        assert_eq!(lines(&[(1, 0), (2, 1)], all), ["-e 1 -g -w 1"]);
+        assert!(lines(all, all).is_empty());
+        assert!(lines(all, &[]).is_empty());
     }
 }

@@ -5,9 +5,8 @@ use std::fmt;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
-use lvs_core::conf::model::RealServer;
 use lvs_core::ipvs::plan::Op;
-use lvs_core::ipvs::table::{Server, Service, ServiceKey, Table};
+use lvs_core::ipvs::table::{Service, ServiceKey, Table};
 use serde::{Deserialize, Serialize};
 
 use crate::config::build_checks::ServerId;
@@ -127,12 +126,6 @@ pub(crate) fn find(config: &Config, vs: u32, (key, endpoint): (ServiceKey, Endpo
     let servers = &config.virtual_servers[vs as usize].real_servers;
     let rs = servers.iter().position(|s| entry_endpoint(s, &key) == endpoint);
     rs.map(|rs| ServerId { vs, rs: rs as u32 })
-}
-
-/// Returns the table entry of a real server with weight 0.
-pub(crate) fn zero_weight(server: &RealServer) -> Server {
-    let (upper, lower) = (*server.upper, *server.lower);
-    Server { upper, lower, ..Server::new(*server.forward, 0) }
 }
 
 /// Returns true if an operation edits a service, or adds, edits or deletes a real server.

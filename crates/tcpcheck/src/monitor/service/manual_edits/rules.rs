@@ -3,7 +3,7 @@
 //! As in keepalived, an edit lasts until the real server goes down or its configured weight changes.
 
 use lvs_core::addr::Endpoint;
-use lvs_core::desired::{self, ServiceHealth};
+use lvs_core::desired;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{Service, ServiceEntry, ServiceKey, Table};
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
@@ -13,7 +13,6 @@ use crate::config::entry_endpoint;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::service::manual_edits::edit::{
     Change, EditEffect, ServiceChange, configured_weight, entry_key, find, is_undone, owners, same_options,
-    zero_weight,
 };
 use crate::monitor::{Monitor, MonitoredService};
 
@@ -107,6 +106,14 @@ impl MonitoredService {
         self.manual_weight(rs) == Some(0)
     }
 
+    /// Returns the options of one of the IPVS services, including a manual edit.
+    pub(crate) fn options(&self, key: &ServiceKey) -> Service {
+        match self.edits().services.get(key) {
+            Some(change) => change.given.clone(),
+            None => desired::service(self.config(), key.family()),
+        }
+    }
+
     /// Returns the part of an edit that is kept, and the effect to report.
     fn classify_edit(
         &self,
@@ -150,10 +157,6 @@ impl MonitoredService {
     pub(crate) fn apply_manual_edits(&self, key: ServiceKey, entry: &mut ServiceEntry) {
         if let Some(change) = self.edits().services.get(&key) {
             entry.service = change.given.clone();
-            // Without the flag, a hashing scheduler would refuse the clients of a drained server.
-            if self.servers().any(|(.., server)| server.health().drained) {
-                entry.service.enable_fallback();
-            }
         }
         let lowest = Endpoint::new([0, 0, 0, 0], 0);
         let changes = self.edits().changes.range((key, lowest)..).take_while(|((own, _), _)| *own == key);
@@ -168,7 +171,7 @@ impl MonitoredService {
                     if given.weight == 0 && self.server(id.rs).health().up =>
                 {
                     let server = &self.config().real_servers[id.rs as usize];
-                    entry.servers.entry(*endpoint).or_insert_with(|| zero_weight(server)).weight = 0;
+                    entry.servers.entry(*endpoint).or_insert_with(|| desired::server(server, 0)).weight = 0;
                 }
                 (Op::DelServer(..), _) => drop(entry.servers.remove(endpoint)),
                 _ => {}
@@ -216,9 +219,7 @@ impl Monitor {
     /// Returns the index of a service's virtual server, and its configured options.
     fn configured_service(&self, key: &ServiceKey) -> Option<(u32, Service)> {
         let index = self.owner(key)?;
-        let vs = self.services[index].config();
-        let (_, entry) = desired::entries(vs, &ServiceHealth::assumed(vs), &[*key]).next()?;
-        Some((index, entry.service))
+        Some((index, desired::service(self.services[index].config(), key.family())))
     }
 
     /// Returns the index of the virtual server that a service belongs to.
@@ -240,6 +241,7 @@ mod tests {
     use crate::config::options::Options;
     use crate::monitor::tests::config;
     use crate::monitor::{NextConfig, SavedState};
+    use crate::plan::tests::fixture::planned_table;
 
     const FILE: &str = "virtual_server 10.0.0.100 80 {\n lb_kind DR\n protocol TCP\n MORE\n\
                         real_server 10.0.0.1 80 {\n weight 2\n TCP_CHECK {\n retry 0\n }\n }\n\
@@ -265,7 +267,7 @@ mod tests {
 
     /// Lists the real servers by the last byte of their addresses, with their weights.
     fn table(monitor: &Monitor) -> String {
-        let services = monitor.table().services;
+        let services = planned_table(monitor).services;
         let servers = services.values().flat_map(|entry| &entry.servers);
         let word = |(e, s): (&Endpoint, &Server)| {
             format!("{}={}", e.addr.to_string().trim_start_matches("10.0.0."), s.weight)
@@ -312,7 +314,7 @@ mod tests {
         let drained = DrainList::default().with("10.0.0.1".parse().unwrap(), DrainMode::Graceful);
         for (drains, has_flag) in [(drained, true), (DrainList::default(), false)] {
             m.set_drains(drains, Time::ZERO);
-            let service = m.table().services.pop_first().unwrap().1.service;
+            let service = planned_table(&m).services.pop_first().unwrap().1.service;
             assert_eq!((service.scheduler.as_str(), service.flags.0 != 0), ("sh", has_flag));
         }
     }
@@ -380,7 +382,7 @@ mod tests {
             for line in apply_edit {
                 self::apply_edit(&mut m, line);
             }
-            m.table()
+            planned_table(&m)
         };
         assert_eq!(table(&start_from(&[first], 2, &found(&["-e V 10.0.0.1 -w 0"]))), "1=0 2=2");
         assert_eq!(

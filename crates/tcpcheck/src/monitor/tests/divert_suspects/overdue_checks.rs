@@ -72,7 +72,7 @@ fn server_in_a_slow_start_does_not_take_all_clients() {
     assert!(b.wait_for(0, 500).starts_with("1=100 "));
 
     while let Some(when) = b.monitor.deadline() {
-        b.monitor.tick(when);
+        b.monitor.advance_slow_starts(when);
         b.flush();
     }
     assert_eq!(b.servers(80), "1=0 2=100");
@@ -169,7 +169,7 @@ fn udp_check_that_expects_no_reply_is_neither_overdue_nor_slow() {
 fn diversion_survives_a_reload_and_ends_with_its_option_or_its_checks() {
     let ends: [fn(&mut Fixture); 3] = [
         |b| {
-            b.monitor.set_suspect_after(limits(""));
+            b.monitor.set_options(Options::default());
             b.reload(&pair(""));
         },
         |b| _ = b.monitor.suspend(BTreeSet::from([0]), b.now),

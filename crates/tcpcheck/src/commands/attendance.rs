@@ -1,0 +1,28 @@
+//! Tells the daemon that a roll or an evacuation is running, for as long as this process lives.
+
+use std::io::Read;
+use std::time::Duration;
+
+use lvs_core::sys::clock::sleep;
+use lvs_core::sys::process::thread;
+use lvs_protocol::tcpcheck::{Client, Drained};
+
+const STACK_BYTES: usize = 256 << 10;
+const RECONNECT_DELAY: Duration = Duration::from_millis(50);
+
+/// Begins the evacuation of `servers`, or a roll if there are none. Fails if another such command is running.
+pub(super) fn attend(daemon: &Client, servers: &[Drained]) -> anyhow::Result<()> {
+    let mut connection = Some(daemon.attend(servers)?);
+    let (daemon, servers) = (daemon.clone(), servers.to_vec());
+    thread::start("attend", STACK_BYTES, move || {
+        loop {
+            // The read returns when the daemon stops. Its successor must learn of this command too.
+            match connection {
+                Some(mut open) => _ = open.read(&mut [0]),
+                None => sleep(RECONNECT_DELAY),
+            }
+            connection = daemon.attend(&servers).ok();
+        }
+    })?;
+    Ok(())
+}
