@@ -13,7 +13,7 @@ use lvs_protocol::running_table::{EditScope, Editor, Store};
 
 use super::kept_server::last_server_warning;
 use super::stopped_daemon::warn_if_withheld;
-use super::sync::request_sync;
+use super::sync::{announce_deletion, request_sync};
 use super::{or_warn, views};
 use crate::output::print_error;
 
@@ -77,6 +77,11 @@ fn open(scope: EditScope) -> io::Result<Option<Editor>> {
 
 /// If the result cannot be stored, the last operation counts as refused.
 fn load_and_commit(editor: &mut Editor, kernel: &mut Client, ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
+    let deletes = |index| matches!(ops.at(index), Op::Flush | Op::DelService(_) | Op::DelServer(..));
+    if (0..ops.count()).any(deletes) {
+        announce_deletion(editor.socket());
+    }
+
     let mut loaded = editor.load(kernel, ops, stop);
     if loaded.refused.len() == ops.count() {
         return loaded;

@@ -1,5 +1,6 @@
 //! Notifies the daemon of the running table.
 
+use std::path::Path;
 use std::time::Duration;
 
 use lvs_protocol::running_table::RunningTable;
@@ -10,7 +11,16 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Makes the daemon apply the stored edits soon, or if there are none, store those of other programs now.
 pub(super) fn request_sync(running: &RunningTable) {
-    let daemon = Client { socket: running.socket.clone(), timeout: RESPONSE_TIMEOUT };
+    send(&running.socket, &Request::SyncRules);
+}
+
+/// Lets the daemon turn off the sysctl with which a deletion ends connections, because a script may undo it at once.
+pub(super) fn announce_deletion(socket: &Path) {
+    send(socket, &Request::Deleting);
+}
+
+fn send(socket: &Path, request: &Request) {
+    let daemon = Client { socket: socket.to_owned(), timeout: RESPONSE_TIMEOUT };
     // A stopped daemon reads the running table when it starts.
-    let _ = daemon.send(&Request::SyncRules);
+    let _ = daemon.send(request);
 }
