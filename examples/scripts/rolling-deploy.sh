@@ -10,7 +10,8 @@
 #
 # --evacuate keeps a proxy's sticky sessions on one server. It removes each
 # server from the table for its update, so with the scheduler sh it needs
-# --share-drains: otherwise the directors would hash differently afterwards.
+# --rules or --share-drains: otherwise the directors would hash differently
+# afterwards.
 set -euo pipefail
 evacuate=false
 if [ "${1:-}" = --evacuate ]; then

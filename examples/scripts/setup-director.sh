@@ -4,15 +4,14 @@
 # VRRP password, first write it to /etc/lvs/password.
 # Without a priority, the directors are twins: one that returns leaves the VIP
 # where it is. Otherwise, the one with the highest priority takes the VIP.
-# --fail-open selects "--timeout 1s --fail-open" instead of --reset-after and
-# --share-drains. It is for servers that limit their queues, and never for a
-# database.
+# --fail-open selects "--timeout 1s --fail-open" instead of --share-drains. It
+# is for servers that limit their queues, and never for a database.
 # Existing rules and options are kept, so a second run changes only the
 # interface and the priority.
 set -euo pipefail
 usage='usage: setup-director.sh [--fail-open] INTERFACE [PRIORITY]'
 fail_open=
-on_failure='--reset-after 30s --share-drains'
+on_failure=--share-drains
 if [ "${1-}" = --fail-open ]; then
   fail_open=yes
   on_failure='--timeout 1s --fail-open'

@@ -287,7 +287,7 @@ fn setup_without_a_priority_writes_the_readmes_options_and_keeps_an_earlier_prio
     }
 
     host.ok("rm /etc/default/lvs-tools");
-    let failing_open = twin.replace("--reset-after 30s --share-drains", "--timeout 1s --fail-open");
+    let failing_open = twin.replace("--share-drains", "--timeout 1s --fail-open");
     for arguments in ["--fail-open ens192", "--fail-open ens192", "ens192"] {
         assert_eq!(setup(arguments), (0, failing_open.clone()), "{arguments}");
     }

@@ -9,8 +9,8 @@ use lab::fixtures::example_cluster::{CONFIG, VIP};
 use lab::fixtures::manual::{between, block};
 use lab::fixtures::programs;
 use lab::fixtures::readme_setup::{
-    FAIL_OPEN_OPTIONS, FAST_SERVICE, RULES_FILE, STICKY_OPTION, fast_options, fast_tuning, readme_options,
-    replace_reset_option,
+    FAIL_OPEN_OPTIONS, FAST_SERVICE, RULES_FILE, SHARE_OPTION, STICKY_OPTION, fast_options, fast_tuning,
+    readme_options, replace_reset_option,
 };
 
 const DEFAULT_TIMEOUT_SECONDS: usize = 3;
@@ -308,9 +308,10 @@ impl Setup {
         }
     }
 
-    /// Returns true if the clients include a proxy. One setup without `--reset-after` shows what that option prevents.
+    /// Returns true if the clients include a proxy. They do with the README's options, and with their variants.
     pub(crate) fn has_proxy(&self) -> bool {
-        self.tcpcheck_options.contains("--reset-after") || self.tcpcheck_options.contains(FAIL_OPEN_OPTIONS)
+        let options = [SHARE_OPTION, FAIL_OPEN_OPTIONS, "--reset-after"];
+        options.iter().any(|option| self.tcpcheck_options.contains(option))
     }
 
     /// Returns how many check intervals longer a silent server stays in service than with an interval and a timeout of 1 s.
