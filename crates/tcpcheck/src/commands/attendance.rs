@@ -7,8 +7,16 @@ use lvs_core::sys::clock::sleep;
 use lvs_core::sys::process::thread;
 use lvs_protocol::tcpcheck::{Client, Drained};
 
+/// A roll sets this variable for its update command. A drain in that command belongs to the roll.
+pub(super) const IN_ROLL: &str = "TCPCHECK_IN_ROLL";
+
 const STACK_BYTES: usize = 256 << 10;
 const RECONNECT_DELAY: Duration = Duration::from_millis(50);
+
+/// Returns true if a roll's update command has started this process.
+pub(super) fn is_in_roll() -> bool {
+    std::env::var_os(IN_ROLL).is_some()
+}
 
 /// Begins the evacuation of `servers`, or a roll if there are none. Fails if another such command is running.
 pub(super) fn attend(daemon: &Client, servers: &[Drained]) -> anyhow::Result<()> {

@@ -15,6 +15,7 @@ use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::options_file::is_reset_after_running;
 use lvs_protocol::tcpcheck::{Client, DrainMode, Drained, Request, RequestError};
 
+use super::attendance::is_in_roll;
 use super::client::{print_response, warn};
 use super::other_addresses::warn_of_other_addresses;
 use super::other_directors::{
@@ -116,6 +117,10 @@ fn count_connections(args: &ServersArgs) -> anyhow::Result<RemainingConnections>
 
 /// Warns about the clients that weight 0 does not keep away.
 fn warn_of_returning_clients(left: RemainingConnections) {
+    if is_in_roll() {
+        return;
+    }
+
     let stays_off = |sysctl: IpvsSysctl| sysctl.admin_value() == Some(0);
     let clients = if left.persistent > 0 && stays_off(IpvsSysctl::ExpireQuiescentTemplate) {
         "sticky clients"
@@ -137,9 +142,13 @@ pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
         return evacuate::run(&args.change, timeout).map(|()| 0);
     }
 
+    let (daemon, servers) = (args.change.daemon.client()?, &args.change.servers);
+    for server in servers.iter().filter(|_| is_in_roll()) {
+        daemon.send(&Request::JoinRoll(*server))?;
+    }
+
     let mode = if args.now { DrainMode::Now } else { DrainMode::Graceful };
     change(&args.change, |servers| Request::Drain { servers, mode, require_quorum: args.require_quorum })?;
-    let (daemon, servers) = (args.change.daemon.client()?, &args.change.servers);
     let spread = report_confirmations(&daemon, servers);
     if spread.is_none() {
         warn_of_unshared_drain(&daemon, servers);

@@ -17,6 +17,8 @@ use nix::sys::signal::{SigSet, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{AccessFlags, Pid, access};
 
+use crate::commands::attendance::IN_ROLL;
+
 /// Returns the path of a program, unless it is clear that the kernel cannot start it.
 pub(super) fn locate(name: &str) -> Result<PathBuf> {
     let path = find(name)?;
@@ -39,7 +41,7 @@ pub(super) fn locate(name: &str) -> Result<PathBuf> {
 /// Starts a program with no signal blocked, which `std::process::Command` cannot do. Ignored signals stay ignored, for `nohup`.
 pub(super) fn start(program: &Path, args: &[String]) -> Result<Pid> {
     let args = args.iter().map(|arg| CString::new(arg.as_str())).collect::<Result<Vec<_>, _>>()?;
-    let mut environment = Vec::new();
+    let mut environment = vec![CString::new(format!("{IN_ROLL}=1"))?];
     for (name, value) in std::env::vars_os() {
         environment.push(CString::new([name.as_bytes(), b"=", value.as_bytes()].concat())?);
     }

@@ -81,6 +81,10 @@ impl Daemon {
                 self.change_drains(line, &DrainRequest::new(monitor, servers, None, false)?, now)?
             }
             Request::Attend(servers) => return self.attend(client, servers, now).map(|()| None),
+            Request::JoinRoll(server) => {
+                self.rolls.join(server);
+                String::new()
+            }
             Request::CanMove(servers) => self.can_move(&servers, now).map(|()| String::new())?,
             Request::BeginEvacuation(_) | Request::RollState(_) if self.kernel.is_none() => {
                 bail!(RequestError::NoTable)
