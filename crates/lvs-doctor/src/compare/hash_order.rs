@@ -2,6 +2,7 @@
 //!
 //! Directors with equal files differ in it after ordinary events, such as a reboot, so a difference is a note.
 
+use lvs_core::addr::Endpoint;
 use lvs_protocol::vrrpd::State;
 
 use super::Node;
@@ -44,14 +45,25 @@ pub(super) fn compare(nodes: &[Node<'_>], found: &mut Problems) {
                  clients to different servers",
                 reference.host, node.host
             );
-            let fix = format!(
-                "{alternative}on {}, while it has no clients: run 'tcpcheck drain SERVER --now' and 'tcpcheck resume SERVER' \
-                 for one server at a time, in this order: {}",
-                node.host,
-                wanted.join(" ")
-            );
+            let fix = format!("{alternative}{}", reordering(node, wanted));
             found.add(Note, Code::ServiceDiffers, service, &cause, &fix);
         }
+    }
+}
+
+/// Returns the steps after which a director has the same order as the one with `wanted`.
+fn reordering(node: &Node<'_>, wanted: &[String]) -> String {
+    let commands = |server| format!("run 'tcpcheck drain {server} --now' and 'tcpcheck resume {server}'");
+    let lowest = wanted.iter().min_by_key(|server| server.parse::<Endpoint>().ok());
+    match lowest.filter(|_| node.state.rules_file.is_some()) {
+        // With a rules file, the daemon sorts the servers that follow one that it adds.
+        Some(server) => format!("on each director, when clients may move: {}", commands(server.as_str())),
+        None => format!(
+            "on {}, while it has no clients: {} for one server at a time, in this order: {}",
+            node.host,
+            commands("SERVER"),
+            wanted.join(" ")
+        ),
     }
 }
 
