@@ -69,8 +69,9 @@ pub(crate) struct WatchArgs {
     /// BIRD's control socket, for BFD_CHECK [default: /run/bird/bird.ctl, else /run/bird.ctl]
     #[arg(long, value_name = "PATH", help_heading = CHECKS, hide_short_help = true)]
     pub bird_socket: Option<PathBuf>,
-    /// Give a failed server weight 0, and reset its connections if it is still down after this time; 'never' removes it
-    /// at once and resets nothing [default: 30s with --rules, else never]
+    /// Give a failed server weight 0, and reset its connections after this time [default: 30s with --rules]
+    ///
+    /// 'never' removes it at once and resets nothing. That is the default with --config, --quiescent or --by-vip.
     #[arg(long, value_name = "[SERVICE=]TIME", value_parser = reset_time, requires = "table")]
     #[arg(help_heading = RECOVERY)]
     // Its sysctl would send a reused port to the peer, whose synchronized entry sends it back.
@@ -181,13 +182,13 @@ impl WatchArgs {
         {
             let message = format!(
                 "--reset-after {text} needs a time for the other services too, because its sysctls cover the whole host; \
-                 add --reset-after 30s"
+                 set --reset-after 30s"
             );
             return Some(Conflict { word: text.clone(), message });
         }
 
         if self.share_drains && !resets {
-            let message = "--share-drains needs the sysctls that move clients; add --reset-after 30s";
+            let message = "--share-drains needs the sysctls that move clients; set --reset-after 30s";
             return Some(Conflict { word: "--share-drains".to_owned(), message: message.to_owned() });
         }
 

@@ -131,7 +131,7 @@ impl Sysctls {
         if !std::mem::replace(nodest, true) && control(ExpireNodestConn) == Control::Off {
             let command = set_permanently(ExpireNodestConn.name(), 1);
             log::warn!(
-                "--reset-after cannot reset connections: {ExpireNodestConn} is read-only; run: {command}"
+                "cannot reset connections to failed servers: {ExpireNodestConn} is read-only; run: {command}"
             );
         }
         if has_sticky_services

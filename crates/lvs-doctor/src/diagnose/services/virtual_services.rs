@@ -329,7 +329,7 @@ impl<'a> VirtualService<'a> {
             return expire;
         }
         if self.evidence.config.has_rules {
-            return fixes::edit_options(self.evidence, Daemon::Tcpcheck, "add --reset-after 30s");
+            return fixes::edit_options(self.evidence, Daemon::Tcpcheck, "set --reset-after 30s");
         }
         format!("{expire}  # only with inhibit_on_failure or --quiescent")
     }

@@ -431,7 +431,7 @@ fn connection_that_has_just_lost_its_server_is_a_problem() {
 
 #[test]
 fn fix_for_hanging_connections_suits_the_configuration() {
-    for (has_rules, advice) in [(true, "add --reset-after"), (false, "only with inhibit_on_failure")] {
+    for (has_rules, advice) in [(true, "set --reset-after"), (false, "only with inhibit_on_failure")] {
         let mut evidence = balancer("tcp", &[("9.9.9.9:1000", "ESTABLISHED", 890)]);
         evidence.ipvs.connections.edit()[0].server = "10.1.0.3:80".parse().unwrap();
         evidence.config.has_rules = has_rules;

@@ -239,6 +239,7 @@ mod tests {
     use super::*;
     use crate::checks::outcome::{Outcome, Reason};
     use crate::config::options::Options;
+    use crate::monitor::Monitor;
     use crate::monitor::tests::config;
     use crate::monitor::{NextConfig, SavedState};
     use crate::plan::tests::fixture::planned_table;
