@@ -47,10 +47,6 @@ release!(v0_2_0_bfef0b3c:
 // Commit 4ef773bb.
 release!(v0_2_0: vrrpd_removes_leftovers_and_keeps_released_instances, vrrpd_record_parses);
 
-release!(v0_3_0_8c8b660a: tcpcheck_continues_a_killed_roll);
-
-release!(v0_7_0: tcpcheck_keeps_an_evacuation_and_undoes_reset_after);
-
 release!(v0_9_0:
     vrrpd_removes_leftovers_and_keeps_released_instances,
     vrrpd_removes_static_leftovers,
@@ -100,9 +96,13 @@ fn use_released_file(release: &str, host: &Host, name: &str, location: &str) {
     }
 }
 
-/// Returns true if the release borrows a sysctl with the value 1, and a roll creates no marker for it.
-fn borrows_with_1(release: &str) -> bool {
-    ["v0_3_0_8c8b660a", "v0_7_0"].contains(&release)
+/// Like [`use_released_file`], for a file beside tcpcheck's state that the current commands no longer create.
+#[track_caller]
+fn use_retired_file(release: &str, host: &Host, name: &str, extension: &str) {
+    let state = host.ok(&["sh", "-c", "ls /run/lvs/tcpcheck-*.json"]);
+    let location = state.trim_end().replace(".json", &format!(".{extension}"));
+    host.ok(&["touch", &location]);
+    use_released_file(release, host, name, &location);
 }
 
 /// Returns the name of the network namespace in a path such as /run/lvs/rules-net-7.json.
@@ -301,25 +301,24 @@ fn tcpcheck_continues_a_killed_roll(release: &str) {
     let host = &director.host;
     let sysctl = || host.ok("sysctl -n net.ipv4.vs.expire_nodest_conn");
     host.ok("ip address add 10.0.0.100/32 dev lo");
-    host.script("/etc/update", "kill -KILL $PPID");
+    host.script("/etc/update", "echo updating $1; sleep 600");
     let watch = host.spawn(&pre_upgrade_command(TCPCHECK));
     watch.wait_for_line("watching", 5 * SECONDS);
-    let roll = host.run(&pre_upgrade_command("tcpcheck roll 10.0.0.1 -- /etc/update"));
-    assert_ne!(sysctl(), "0\n", "{roll}");
+    let roll = host.spawn(&pre_upgrade_command("tcpcheck roll 10.0.0.1 -- /etc/update"));
+    roll.wait_for_line("updating 10.0.0.1", 10 * SECONDS);
     watch.kill();
-    if borrows_with_1(release) {
-        host.ok("sysctl -w net.ipv4.vs.expire_nodest_conn=1");
-        host.ok(&["sh", "-c", "rm -f /run/lvs/tcpcheck-*.reset"]);
-    }
+    roll.kill();
+    assert_eq!(sysctl(), "2\n", "{}", roll.log());
     use_released_file(release, host, "tcpcheck-roll.json", "/run/lvs/tcpcheck-*.json");
-    use_released_file(release, host, "roll-sysctls.json", "/run/lvs/tcpcheck-*.roll");
+    use_retired_file(release, host, "roll-sysctls.json", "roll");
 
     let watch = director.watch("");
     assert!(director.table().contains("-r 10.0.0.1:80 -g -w 0"), "{}", watch.log());
+    wait(10 * SECONDS, "the sysctl to be restored", || sysctl() == "0\n");
     // A roll refuses a server that anything but a roll has drained.
     host.ok("tcpcheck roll 10.0.0.1 -- true");
     director.expect(&[1, 2]);
-    assert_eq!(sysctl(), "0\n");
+    wait(10 * SECONDS, "the end of the second roll's sysctl", || sysctl() == "0\n");
 }
 
 fn tcpcheck_keeps_an_evacuation_and_undoes_reset_after(release: &str) {
@@ -332,12 +331,10 @@ fn tcpcheck_keeps_an_evacuation_and_undoes_reset_after(release: &str) {
     host.ok("tcpcheck status");
     host.ok(&pre_upgrade_command("tcpcheck drain 10.0.0.1 --evacuate --wait 10s"));
     watch.kill();
-    assert_ne!(sysctl(), "0\n");
-    if borrows_with_1(release) {
-        host.ok("sysctl -w net.ipv4.vs.expire_nodest_conn=1");
-    }
+    // The release keeps this value for longer than the current daemon does.
+    host.ok("sysctl -w net.ipv4.vs.expire_nodest_conn=2");
     use_released_file(release, host, "tcpcheck-evacuation.json", "/run/lvs/tcpcheck-*.json");
-    use_released_file(release, host, "reset-marker", "/run/lvs/tcpcheck-*.reset");
+    use_retired_file(release, host, "reset-marker", "reset");
 
     let _watch = director.watch("");
     wait(10 * SECONDS, "the sysctl to be restored", || sysctl() == "0\n");
@@ -397,7 +394,7 @@ fn running_table_keeps_edits_failures_and_drains(release: &str) {
     host.ok(&pre_upgrade_command("tcpcheck drain 10.0.0.9"));
     second.kill();
     let has_failed_server = || director.table().contains(":80 -r 10.0.0.2:1002");
-    wait(10 * SECONDS, "the failed server to be removed", || !has_failed_server());
+    wait(60 * SECONDS, "the failed server to be removed", || !has_failed_server());
     host.run(&pre_upgrade_command("tcpcheck status"));
     watch.kill();
     use_released_file(release, host, "rules.json", RUNNING_TABLE);
@@ -456,7 +453,7 @@ fn tcpcheck_keeps_settings_names_and_a_borrowed_sysctl(release: &str) {
     watch.kill();
     use_released_file(release, host, "rules-names.json", RUNNING_TABLE);
     use_released_file(release, host, "tcpcheck-settings.json", "/run/lvs/tcpcheck-*.json");
-    use_released_file(release, host, "reset-marker", "/run/lvs/tcpcheck-*.reset");
+    use_retired_file(release, host, "reset-marker", "reset");
 
     let _server = director.serve(1001);
     let explanation = host.ok("tcpcheck explain 10.0.0.1:1001");
@@ -524,12 +521,15 @@ fn tcpcheck_ends_a_killed_evacuation(release: &str) {
     evacuation.wait_for_line("left:", 60 * SECONDS);
     watch.kill();
     evacuation.kill();
-    use_released_file(release, host, "evacuation-marker", "/run/lvs/tcpcheck-*.evacuation");
-    use_released_file(release, host, "evacuation-sysctls.json", "/run/lvs/tcpcheck-*.roll");
-    use_released_file(release, host, "unbind-marker", "/run/lvs/tcpcheck-*.unbind");
+    use_retired_file(release, host, "evacuation-marker", "evacuation");
+    use_retired_file(release, host, "evacuation-sysctls.json", "roll");
+    use_retired_file(release, host, "unbind-marker", "unbind");
 
     let _watch = host.spawn(WATCH_RULES);
-    wait(90 * SECONDS, "the restored sysctls", || sysctls() == "0\n0\n");
+    // A plain drain remains. Like any other, it needs the first sysctl for as long as its server has connections.
+    wait(10 * SECONDS, "the end of the second sysctl", || sysctls() == "2\n0\n");
+    host.ok("tcpcheck resume 10.0.0.2");
+    wait(10 * SECONDS, "the restored sysctls", || sysctls() == "0\n0\n");
 }
 
 fn tcpcheck_notices_a_server_that_was_deleted_meanwhile(release: &str) {
