@@ -47,9 +47,8 @@ struct Switch {
 }
 
 impl Switch {
-    fn new(sysctl: IpvsSysctl) -> Self {
-        // The previous daemon may have left it on.
-        Self { sysctl, was_needed: true, has_failed: false }
+    fn new(sysctl: IpvsSysctl, was_needed: bool) -> Self {
+        Self { sysctl, was_needed, has_failed: false }
     }
 
     /// Turns the sysctl on or off, unless the admin has set it. Only the first of consecutive errors is logged.
@@ -84,11 +83,12 @@ pub(super) struct Sysctls {
 }
 
 impl Sysctls {
-    pub(super) fn new(servers_file: PathBuf) -> Self {
+    /// A daemon that `is_alone` in its namespace turns off what the previous one has left on. So does one that resets.
+    pub(super) fn new(servers_file: PathBuf, is_alone: bool) -> Self {
         let can_flush = KernelVersion::running().is_some_and(KernelVersion::flushes_removed_servers);
         Self {
-            nodest: Switch::new(ExpireNodestConn),
-            template: Switch::new(ExpireQuiescentTemplate),
+            nodest: Switch::new(ExpireNodestConn, is_alone),
+            template: Switch::new(ExpireQuiescentTemplate, is_alone),
             resets_deleted: false,
             has_warned: [false; 2],
             deleted: Deleted::default(),
@@ -112,6 +112,7 @@ impl Sysctls {
             return;
         }
 
+        (self.nodest.was_needed, self.template.was_needed) = (true, true);
         let mut missing = self.file.load();
         missing.retain(|id| !lists(table, id));
         self.deleted.notice(missing, now);

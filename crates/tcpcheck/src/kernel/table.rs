@@ -48,7 +48,7 @@ pub(crate) struct Kernel {
     awaits_handover: bool,
     sysctls: Sysctls,
     /// True if the next daemon must be told anew which servers may have connections.
-    has_new_servers: bool,
+    has_other_servers: bool,
     timeouts: ConfiguredTimeouts,
     log: WriteLog,
     /// The services that this cycle has listed so far.
@@ -78,14 +78,14 @@ impl Kernel {
         reconciler.server_edits = server_edits;
         Ok(Self {
             reconciler,
-            sysctls: Sysctls::new(run_file(owner.place, ".servers")?),
+            sysctls: Sysctls::new(run_file(owner.place, ".servers")?, owner.services_of_others().is_empty()),
             owner,
             own: BTreeSet::new(),
             sorts: is_announcing,
             unsorted,
             resync: Resync::new(resync_interval, clock::now()),
             awaits_handover: false,
-            has_new_servers: false,
+            has_other_servers: false,
             timeouts: ConfiguredTimeouts::default(),
             log: WriteLog::default(),
             listings: Listings::new(),
@@ -97,7 +97,7 @@ impl Kernel {
     pub(crate) fn configure(&mut self, monitor: &Monitor, now: Time) {
         let Reconciler { ipvs: client, mirror, .. } = &mut self.reconciler;
         self.own = monitor.all_keys().collect();
-        self.has_new_servers = true;
+        self.has_other_servers = true;
         self.sorts |= monitor.options().is_editable;
         self.timeouts.set(client, monitor.config().global.timeouts.map(|timeouts| *timeouts));
 
@@ -244,7 +244,7 @@ impl Kernel {
             }
         }
         self.sysctls.notice_deletions(deleted, now);
-        self.has_new_servers = true;
+        self.has_other_servers = true;
 
         for (key, entry) in &found.services {
             if hash_order::has_grown(known.services.get(key), entry) {
@@ -328,6 +328,7 @@ impl Kernel {
             self.reconciler.send(&mut write.opening);
         }
         let removed = self.removed_by(&write);
+        self.has_other_servers |= !removed.is_empty();
         self.sysctls.before_closing(plan, removed, &mut self.reconciler.ipvs, now);
         self.reconciler.send(&mut write.closing);
 
@@ -345,7 +346,7 @@ impl Kernel {
 
         let Reconciler { ipvs: client, mirror, .. } = &mut self.reconciler;
         self.sysctls.after_write(plan, client, mirror, now);
-        if std::mem::take(&mut self.has_new_servers) {
+        if std::mem::take(&mut self.has_other_servers) {
             self.sysctls.save(self.own.iter().flat_map(|key| servers_of(mirror, *key)));
         }
     }

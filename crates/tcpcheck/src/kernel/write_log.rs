@@ -1,5 +1,7 @@
 //! Logs what goes wrong with the table, and which changes of other programs a write has reverted.
 
+use std::collections::BTreeSet;
+
 use lvs_core::ipvs::IpvsError;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::Table;
@@ -33,7 +35,17 @@ impl WriteLog {
 
     /// Logs those of the operations that have brought back a part of the `previous` table.
     pub(super) fn record_restored(&mut self, previous: &Table, done: impl Iterator<Item = Op>, now: Time) {
-        let restored: Vec<_> = done.filter(|op| restores(previous, op)).collect();
+        let (mut restored, mut deleted) = (Vec::new(), BTreeSet::new());
+        for op in done {
+            if let Op::DelServer(key, endpoint) = op {
+                deleted.insert((key, endpoint));
+            }
+            let is_reordered =
+                matches!(op, Op::AddServer(key, endpoint, _) if deleted.contains(&(key, endpoint)));
+            if !is_reordered && restores(previous, &op) {
+                restored.push(op);
+            }
+        }
         if restored.is_empty() {
             return;
         }
