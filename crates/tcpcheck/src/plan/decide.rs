@@ -14,7 +14,7 @@ use crate::config::zero_weight::StickyClients;
 
 /// The time between two readings of the counters while a delay would cost a client its server.
 const FAST_POLL: Duration = Duration::from_millis(100);
-/// The same while a server waits for its removal.
+/// The same while a server waits for its removal, or for a script that may give it clients too early.
 const TIMER_POLL: Duration = Duration::from_secs(1);
 /// The same while any other server has weight 0.
 const SLOW_POLL: Duration = Duration::from_secs(5);
@@ -71,7 +71,10 @@ pub(super) fn plan<'s>(servers: impl Iterator<Item = &'s Server> + Clone, host: 
     let poll = |s: &Server| {
         if template || (resets_removed && !nodest && s.age(now) < ARRIVAL_TIME) {
             FAST_POLL
-        } else if s.is_sticky_move() || (s.time_limit().is_some() && s.has_time_left(now)) {
+        } else if s.is_sticky_move()
+            || s.awaits_script()
+            || (s.time_limit().is_some() && s.has_time_left(now))
+        {
             TIMER_POLL
         } else {
             SLOW_POLL
@@ -80,7 +83,7 @@ pub(super) fn plan<'s>(servers: impl Iterator<Item = &'s Server> + Clone, host: 
     Plan {
         entries: servers.clone().map(|server| entry(server, situation)).collect(),
         sysctls: SysctlPlan { nodest, resets_removed, template },
-        poll: closed(situation).filter(|_| moves_clients).map(poll).min(),
+        poll: closed(situation).filter(|s| moves_clients || s.awaits_script()).map(poll).min(),
     }
 }
 
