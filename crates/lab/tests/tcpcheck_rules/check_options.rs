@@ -19,10 +19,11 @@ fn ipv6_service_and_mark_that_come_later_are_checked_on_another_port() {
     }
     assert_eq!(site.director.tcpcheck_status().unused_checks, []);
     site.fail(1);
-    wait(10 * SECONDS, "both IPv6 services to have only server 2", || {
+    wait(10 * SECONDS, "both IPv6 services to use only server 2", || {
         let services = kernel_table(&site.director).services.into_values();
-        let servers = services.flat_map(|entry| entry.servers.into_keys()).filter(|at| at.addr.is_ipv6());
-        servers.map(|at| last_byte(at.addr)).eq([2, 2])
+        let servers = services.flat_map(|entry| entry.servers);
+        let serving = servers.filter(|(at, server)| at.addr.is_ipv6() && server.weight > 0);
+        serving.map(|(at, _)| last_byte(at.addr)).eq([2, 2])
     });
     assert!(site.director.ok("tcpcheck explain fd00::2").contains("connect to [fd00::2]:80"));
 }
@@ -40,7 +41,7 @@ fn status_names_an_unused_check_with_a_form_that_works() {
     let status = site.director.tcpcheck_status();
     assert_eq!(status.services[0].servers[0].checks[0].what, "connect to 10.0.0.1:8080");
     site.fail(2);
-    site.expect(&[(1, 1)]);
+    site.expect(&[(1, 1), (2, 0)]);
 }
 
 #[test]

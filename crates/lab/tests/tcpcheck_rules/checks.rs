@@ -12,7 +12,7 @@ fn last_server_stays_until_another_passes() {
     let mut site = Site::new(&(web(&[(1, 1), (2, 1)]) + &other));
     let daemon = site.watch("");
     site.fail(2);
-    site.expect(&[(1, 1)]);
+    site.expect_removal(2);
     site.fail(1);
     let is_kept = || {
         let service = &site.director.tcpcheck_status().services[0];
@@ -25,10 +25,10 @@ fn last_server_stays_until_another_passes() {
     assert!(is_kept(), "after a restart");
     site.director.sh(&format!("ipvsctl -C; tcpcheck status; ipvsctl -R <{FILE}"));
     assert!(is_kept(), "after a restore");
-    assert_eq!(site.director.ok("ipvsadm -Sn").matches("-r 10.0.0.1:").count(), 1);
+    assert_eq!(site.director.ok("ipvsadm -Sn").matches("-r 10.0.0.1:80 -g -w 1").count(), 1);
 
     site.repair(2);
-    site.expect(&[(2, 1)]);
+    site.expect(&[(1, 0), (2, 1)]);
 }
 
 #[test]
@@ -36,13 +36,13 @@ fn drain_warns_of_refusals_only_if_no_kept_server_gets_clients() {
     let mut site = Site::new(&web(&[(1, 1), (2, 1)]));
     let daemon = site.watch("");
     site.fail(2);
-    site.expect(&[(1, 1)]);
+    site.expect(&[(1, 1), (2, 0)]);
     site.fail(1);
     daemon.wait_for_line("quorum lost", 20 * SECONDS);
     for (server, weight, warning) in [(2, 1, "go to one that fails its check"), (1, 0, "are refused")] {
         let drain = site.director.run(&format!("tcpcheck drain 10.0.0.{server}"));
         assert!(drain.stderr.contains(warning), "{drain}");
-        site.expect(&[(1, weight)]);
+        site.expect(&[(1, weight), (2, 0)]);
     }
 }
 
@@ -54,7 +54,7 @@ fn last_server_is_one_that_responds() {
     site.server(2).unplug();
     site.fail_page(1);
     daemon.wait_for_line("quorum lost", 20 * SECONDS);
-    site.expect(&[(1, 1)]);
+    site.expect(&[(1, 1), (2, 0)]);
 }
 
 #[test]

@@ -16,7 +16,7 @@ fn added_server_serves_at_once_can_be_drained_and_is_checked() {
     assert_eq!(site.weights(), [(1, 1), (2, 0)]);
     site.director.ok("tcpcheck resume 10.0.0.2");
     site.fail(2);
-    site.expect(&[(1, 1)]);
+    site.expect(&[(1, 1), (2, 0)]);
 }
 
 #[test]
@@ -41,11 +41,16 @@ fn failures_and_drains_are_not_saved_and_outlast_a_restore() {
     let daemon = site.watch("");
     site.director.ok("tcpcheck drain 10.0.0.2");
     site.fail(3);
-    site.expect(&[(1, 1), (2, 0)]);
-    assert_eq!(site.saved(), web(THREE));
-    assert_eq!(site.director.ok("ipvsctl export --format rules"), web(THREE));
-    assert_eq!(site.director.ok(&format!("ipvsctl diff {FILE}")), "");
-    assert_eq!(site.director.ok(&format!("ipvsctl apply {FILE}")), "nothing to do\n");
+    let assert_unchanged = || {
+        assert_eq!(site.saved(), web(THREE));
+        assert_eq!(site.director.ok("ipvsctl export --format rules"), web(THREE));
+        assert_eq!(site.director.ok(&format!("ipvsctl diff {FILE}")), "");
+        assert_eq!(site.director.ok(&format!("ipvsctl apply {FILE}")), "nothing to do\n");
+    };
+    site.expect(&[(1, 1), (2, 0), (3, 0)]);
+    assert_unchanged();
+    site.expect_removal(3);
+    assert_unchanged();
 
     site.director.ok("ipvsctl -C");
     assert_eq!(site.director.tcpcheck_status().services, []);
@@ -147,7 +152,7 @@ fn original_ipvsadm_edits_servers_and_keeps_its_own_services() {
     site.director.ok("ipvsadm -A -t 10.0.0.200:80 -s rr");
     site.director.ok("ipvsctl -a -t 10.0.0.200:80 -r 10.0.0.4");
     site.fail(4);
-    site.expect(&[(1, 1), (2, 0)]);
+    site.expect(&[(1, 1), (2, 0), (4, 0)]);
     let foreign = "-A -t 10.0.0.200:80 -s rr\n-a -t 10.0.0.200:80 -r 10.0.0.4:80 -g -w 1\n";
     assert_eq!(site.saved(), web(&[(1, 1), (2, 0), (4, 1)]) + foreign);
     assert_eq!(site.director.run(&format!("ipvsctl apply --prune {FILE}")).status, 1);
@@ -181,7 +186,7 @@ fn deleted_run_directory_is_recreated_with_the_edits() {
     let _daemon = site.watch("");
     site.director.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.3 -w 3"));
     site.fail(3);
-    site.expect(&THREE[..2]);
+    site.expect_removal(3);
     site.director.run("rm -r /run/lvs");
     wait(30 * SECONDS, "the running table", || site.saved() == web(THREE));
     // The kernel lacks this server, so only the running table can accept its edit.
@@ -197,7 +202,12 @@ fn apply_warns_when_json_makes_a_failure_or_a_drain_last() {
     let _daemon = site.watch("");
     site.director.ok("tcpcheck drain 10.0.0.2");
     site.fail(3);
-    site.expect(&[(1, 1), (2, 0)]);
+    site.expect(&[(1, 1), (2, 0), (3, 0)]);
+    let with_weight_0 = site.director.ok("ipvsctl list --json");
+    let dry_run = site.director.input("ipvsctl apply --dry-run -", &with_weight_0);
+    assert!(dry_run.stderr.contains("warning: 10.0.0.3:80 is only down"), "{dry_run}");
+
+    site.expect_removal(3);
     let list = site.director.run("ipvsctl list --json");
     assert_eq!(list.stderr, "");
     for command in ["ipvsctl apply --dry-run -", "ipvsctl apply --prune -"] {
@@ -223,7 +233,7 @@ fn taking_out_the_kept_server_warns_except_as_ipvsadm() {
         let _daemon = site.watch("");
         site.fail(2);
         site.fail(3);
-        site.expect(&[(1, 1)]);
+        site.expect(&[(1, 1), (2, 0), (3, 0)]);
         site.fail(1);
         wait(10 * SECONDS, "the kept server", || site.director.tcpcheck_status().services[0].servers[0].kept);
 

@@ -141,8 +141,8 @@ fn hung_servers_leave_again_after_a_pause_of_the_healthy_one() {
     let site = start(Checker::FailOpen);
     set_all(&site, Condition::Hung);
     site.applications.set(0, Condition::Healthy);
-    wait(20 * SECONDS, "the hung servers to be removed", || {
-        site.directors[0].host.ok("ipvsadm -Sn").matches(" -r ").count() == 1
+    wait(20 * SECONDS, "the hung servers to lose their weights", || {
+        site.directors[0].host.ok("ipvsadm -Sn").matches(" -w 1").count() == 1
     });
     site.applications.set(0, Condition::Hung);
     wait_for_kept(&site, 4);

@@ -6,6 +6,7 @@ mod checks;
 mod directors;
 mod edits;
 mod fail_open;
+mod hashing;
 mod old_scripts;
 mod options_file;
 mod other_programs;

@@ -5,12 +5,11 @@ use std::net::TcpStream;
 
 use lab::{SECONDS, pause, wait};
 
-use crate::site::{FILE, Site, WEB, web, weights};
+use crate::site::{FILE, NEVER, Site, WEB, web, weights};
 use crate::web_site::{WATCH, WebSite};
 
 /// The original, a link to ipvsctl, and ipvsctl under its own name.
 const PROGRAMS: [&str; 3] = ["ipvsadm", "/run/ipvsadm", "ipvsctl"];
-const RESET_AFTER: &str = "--reset-after 30s";
 
 fn start(rules: &str, options: &str) -> (Site, lab::Daemon) {
     let site = Site::new(rules);
@@ -30,9 +29,7 @@ fn begin_reboot(site: &mut Site, program: &str, seconds: u32) {
 fn rebooted_server_stays_listed_for_its_script() {
     let plain = web(&[(1, 1), (2, 1)]);
     let sticky = plain.replace("-s wrr", "-s wrr -p 600");
-    for (rules, options) in
-        [(&plain, RESET_AFTER), (&sticky, RESET_AFTER), (&plain, ""), (&sticky, "--reset-after 0")]
-    {
+    for (rules, options) in [(&plain, ""), (&sticky, ""), (&plain, NEVER), (&sticky, "--reset-after 0")] {
         let (mut site, _daemon) = start(rules, options);
         for (program, seconds) in PROGRAMS.into_iter().flat_map(|program| [(program, 10), (program, 45)]) {
             begin_reboot(&mut site, program, seconds);
@@ -40,7 +37,7 @@ fn rebooted_server_stays_listed_for_its_script() {
             site.director.ok(&format!("{program} -e {WEB} -r 10.0.0.1 -g -w 1"));
 
             // The checks still decide whether it gets clients.
-            let without_clients: &[_] = if options == RESET_AFTER { &[(1, 0), (2, 1)] } else { &[(2, 1)] };
+            let without_clients: &[_] = if options.is_empty() { &[(1, 0), (2, 1)] } else { &[(2, 1)] };
             wait(3 * SECONDS, "the failed server's entry", || site.weights() == without_clients);
             site.repair(1);
             site.expect(&[(1, 1), (2, 1)]);
@@ -50,25 +47,26 @@ fn rebooted_server_stays_listed_for_its_script() {
 }
 
 #[test]
-fn dead_server_with_weight_0_is_listed_whatever_came_first() {
-    for options in [RESET_AFTER, ""] {
+fn removed_server_is_listed_again_for_weight_0_unless_that_would_revive_its_connections() {
+    for (options, expected) in [("", &[(1, 0), (2, 1)][..]), (NEVER, &[(2, 1)])] {
         let (mut site, daemon) = start(&web(&[(1, 1), (2, 1)]), options);
         site.fail(1);
         wait(60 * SECONDS, "the removal", || site.weights() == [(2, 1)]);
 
         site.director.ok(&format!("ipvsctl -e {WEB} -r 10.0.0.1 -g -w 0"));
-        site.expect(&[(1, 0), (2, 1)]);
+        daemon.wait_for_line("weight 1 to 0", 10 * SECONDS);
+        site.expect(expected);
 
         daemon.kill();
         let _daemon = site.watch(options);
-        assert_eq!(site.weights(), [(1, 0), (2, 1)], "{options}");
+        assert_eq!(site.weights(), expected, "{options}");
         assert!(!site.director.tcpcheck_status().services[0].servers[0].up, "{options}");
     }
 }
 
 #[test]
 fn weight_0_of_the_original_survives_a_failure_before_the_next_resync() {
-    for options in [RESET_AFTER, ""] {
+    for options in ["", NEVER] {
         let (mut site, daemon) = start(&web(&[(1, 1), (2, 1)]), &format!("{options} --resync 1h"));
         begin_reboot(&mut site, "ipvsadm", 0);
         daemon.wait_for_line("10.0.0.1:80 is down", 10 * SECONDS);
@@ -125,20 +123,15 @@ fn sticky_client_leaves_a_listed_server_without_any_option() {
 }
 
 #[test]
-fn listed_server_leaves_if_a_pool_still_uses_it_after_the_time_of_a_restart() {
+fn server_with_a_pool_does_not_stay_listed_if_nothing_resets_connections() {
     let site = WebSite::new();
     site.director.ok("ip address add 10.0.0.100/32 dev ens192");
     site.director.write(FILE, &web(&[(1, 1), (2, 0)]));
-    let daemon = site.start(WATCH);
-    let mut stream = site.client.on_net(|| TcpStream::connect("10.0.0.100:80").expect("a connection"));
+    let _daemon = site.start(&format!("{WATCH} {NEVER}"));
+    let _stream = site.client.on_net(|| TcpStream::connect("10.0.0.100:80").expect("a connection"));
     site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.2 -g -w 1"));
     site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.1 -g -w 0"));
 
     site.fail_page(1);
-    daemon.wait_for_line("10.0.0.1:80 is down", 10 * SECONDS);
-    pause(40 * SECONDS);
-    assert_eq!(weights(&site.director), [(1, 0), (2, 1)], "a silent connection is no reason to leave");
-
-    stream.write_all(b"HEAD / HTTP/1.1\r\nHost: site\r\n\r\n").expect("a request");
     site.expect(&[(2, 1)]);
 }

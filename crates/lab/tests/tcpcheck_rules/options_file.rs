@@ -39,7 +39,7 @@ fn reload_changes_vips_and_checks_without_a_failover() {
     write_options(host, CHECKS, ROUTER);
     let _daemons = start(&site);
     site.fail_page(2);
-    site.expect(&[(1, 1)]);
+    site.expect(&[(1, 1), (2, 0)]);
     let (checker, router) = (checksums(host), host.vrrpd_status());
 
     let checks = CHECKS.replace("healthz", "healthz2") + " --retries 100";
@@ -50,7 +50,7 @@ fn reload_changes_vips_and_checks_without_a_failover() {
     assert!(!host.holds("10.0.0.200"));
     expect(host, "vrrpd reload --all", 0, "applied");
     assert!(host.holds("10.0.0.100") && host.holds("10.0.0.200"));
-    assert_eq!(weights(host), [(1, 1)], "a failed server stays out");
+    assert_eq!(weights(host), [(1, 1), (2, 0)], "a failed server stays out");
     assert_ne!(checksums(host), checker);
     assert_ne!(host.vrrpd_status().options_checksum, router.options_checksum);
     expect(host, "tcpcheck explain 10.0.0.1:80", 0, "/healthz2");

@@ -1,6 +1,6 @@
 //! The running table beside the services of other programs.
 
-use lab::{SECONDS, pause};
+use lab::{SECONDS, Signal, pause};
 
 use crate::site::{FILE, Site, WEB, web};
 
@@ -129,4 +129,46 @@ fn restart_undoes_no_outside_edit() {
         pause(5 * SECONDS);
         assert_eq!(site.weights(), [(2, 0), (3, 1), (4, 1)], "{source}");
     }
+}
+
+#[test]
+fn weight_that_is_restored_during_a_restart_lasts() {
+    let site = Site::new(&web(&[(1, 1), (2, 1)]));
+    let daemon = site.watch("");
+    site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.1 -g -w 0"));
+    daemon.stop(5 * SECONDS);
+    site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.1 -g -w 1"));
+
+    let _daemon = site.watch("");
+
+    assert_eq!((site.weights(), site.saved()), (vec![(1, 1), (2, 1)], web(&[(1, 1), (2, 1)])));
+}
+
+#[test]
+fn outside_edit_just_after_one_of_ipvsctl_lasts() {
+    let site = Site::new(&web(&[(1, 1), (2, 1)]));
+    let daemon = site.watch("--resync 1h");
+
+    // The daemon finds both edits at once.
+    daemon.signal(Signal::SIGSTOP);
+    site.director.ok(&format!("ipvsctl -e {WEB} -r 10.0.0.1 -g -w 5"));
+    site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.2 -g -w 0"));
+    daemon.signal(Signal::SIGCONT);
+    daemon.wait_for_line("weight 1 to 5", 10 * SECONDS);
+
+    assert_eq!((site.weights(), site.saved()), (vec![(1, 5), (2, 0)], web(&[(1, 5), (2, 0)])));
+}
+
+#[test]
+fn weight_0_for_a_server_that_has_just_failed_outlasts_its_repair() {
+    let mut site = Site::new(&web(&[(1, 1), (2, 1)]));
+    let daemon = site.watch("--resync 1h");
+    site.fail(1);
+    site.expect(&[(1, 0), (2, 1)]);
+
+    site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.1 -g -w 0"));
+    site.repair(1);
+    daemon.wait_for_line("10.0.0.1:80 is up", 10 * SECONDS);
+
+    assert_eq!((site.weights(), site.saved()), (vec![(1, 0), (2, 1)], web(&[(1, 0), (2, 1)])));
 }

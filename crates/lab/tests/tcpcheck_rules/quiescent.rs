@@ -5,7 +5,7 @@ use std::net::TcpStream;
 
 use lab::{SECONDS, pause};
 
-use crate::site::{FILE, Site, WEB, web};
+use crate::site::{FILE, NEVER, Site, WEB, web};
 use crate::web_site::{WATCH, WebSite};
 
 const WARNING: &str = "--quiescent needs 1";
@@ -64,7 +64,7 @@ fn weight_of_a_failed_server_is_no_edit() {
     site.fail(1);
     site.expect(&[(1, 0), (2, 1)]);
     daemon.kill();
-    let _without_the_option = site.watch("");
+    let _without_the_option = site.watch(NEVER);
     assert_eq!(site.weights(), [(2, 1)]);
 }
 

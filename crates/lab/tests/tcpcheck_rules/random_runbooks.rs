@@ -9,7 +9,7 @@ use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{Protocol, Server, ServiceEntry, ServiceKey, Table};
 use lvs_core::rule;
-use lvs_protocol::running_table::{parse_rules, rule_text};
+use lvs_protocol::running_table::{is_closed_by_checks, parse_rules, rule_text};
 use lvs_protocol::tcpcheck::rule_line;
 
 use crate::site::{SERVERS, Site, kernel_table, last_byte};
@@ -223,11 +223,12 @@ impl Runbook {
         rule::protocol(key) == Some(Protocol::Tcp) && self.site.is_down(last_byte(endpoint.addr))
     }
 
-    /// Returns true if a server is drained, or its checks had removed it before this step.
+    /// Returns true if a server is drained, or its checks had removed it or taken its weight before this step.
     fn is_withheld(&self, key: &ServiceKey, endpoint: &Endpoint) -> bool {
         let has = |table: &Table| table.services.get(key).is_some_and(|e| e.servers.contains_key(endpoint));
         let was_removed = has(&self.before.0) && !has(&self.before.1);
-        self.drained.contains(&endpoint.addr) || (was_removed && self.fails(key, endpoint))
+        let was_closed = self.before_step(key, endpoint).is_some_and(|(_, found)| is_closed_by_checks(found));
+        self.drained.contains(&endpoint.addr) || ((was_removed || was_closed) && self.fails(key, endpoint))
     }
 
     /// Returns a server as the twin and the director's kernel had it before this step.
@@ -236,19 +237,17 @@ impl Runbook {
         twin.servers.get(endpoint).zip(kernel.servers.get(endpoint))
     }
 
-    /// Returns true if the kernel's service is the twin's, less the failed and drained servers.
+    /// Returns true if the kernel's service is the twin's, except for the failed and drained servers.
     fn follows(&self, key: &ServiceKey, wanted: &ServiceEntry, found: &ServiceEntry) -> bool {
         let is_halted = self.halted_by.is_some();
         let is_drained = |endpoint: &Endpoint| self.drained.contains(&endpoint.addr);
         // During a drain, `sh` gets its fallback flag, and weights that keep the other servers' clients in place.
         let is_adjusted =
             wanted.service.scheduler == "sh" && (is_halted || wanted.servers.keys().any(is_drained));
-        // A failed server whose own weight is 0 stays listed, which needs that flag too.
-        let is_parked = |(e, s): (&Endpoint, &Server)| {
-            s.weight == 0 && self.fails(key, e) && found.servers.contains_key(e)
-        };
+        // Any other server with weight 0 needs that flag too.
+        let has_weight_0 = found.servers.values().any(|server| server.weight == 0);
         let mut options = [wanted.service.clone(), found.service.clone()];
-        if is_adjusted || wanted.servers.iter().any(is_parked) {
+        if is_adjusted || has_weight_0 {
             options[0].enable_fallback();
             options[1].enable_fallback();
         }
@@ -260,9 +259,10 @@ impl Runbook {
                 _ if is_unknown => true,
                 None => self.fails(key, endpoint) || (is_halted && is_drained(endpoint)),
                 Some(found) if is_drained(endpoint) => found.weight == 0,
-                Some(found) if is_parked((endpoint, server)) => found.weight == 0,
-                // The last server stays.
-                Some(found) if self.fails(key, endpoint) => !has_working_server && found.weight > 0,
+                // Only the last server keeps its weight.
+                Some(found) if self.fails(key, endpoint) => {
+                    found.weight == 0 || (server.weight > 0 && !has_working_server)
+                }
                 Some(found) if is_adjusted => (found.weight == 0) == (server.weight == 0),
                 // Only the daemon takes those weights back after `sh` is replaced.
                 Some(found) if is_halted && self.before_step(key, endpoint) == Some((server, found)) => true,

@@ -7,7 +7,7 @@ use lab::fixtures::units::write_options;
 use lab::{Daemon, Host, SECONDS, pause, wait};
 
 use crate::options_file::{CHECKS, ROUTER, start};
-use crate::site::{FILE, Site, web};
+use crate::site::{FILE, NEVER, Site, web, weights};
 use crate::web_site::{WATCH, WebSite, serve_pages};
 
 const SYSCTL: &str = "/proc/sys/net/ipv4/vs/expire_nodest_conn";
@@ -103,6 +103,42 @@ fn pool_keeps_its_connections_until_the_time_is_over() {
 }
 
 #[test]
+fn never_removes_a_failed_server_at_once_and_leaves_the_sysctls_alone() {
+    let site = site_with_vip(true);
+    let daemon = site.start(&format!("{WATCH} {NEVER}"));
+    let (_other, pool) = connect_to_both(&site);
+
+    site.fail_page(2);
+    daemon.wait_for_line("10.0.0.2:80 is down", 10 * SECONDS);
+    assert_eq!((weights(&site.director), sysctls(&site.director)), (vec![(1, 1)], [false, false]));
+
+    // The kernel revives the connections of a server that returns.
+    pause(40 * SECONDS);
+    site.repair_page(2);
+    site.expect(&[(1, 1), (2, 1)]);
+    assert_eq!(errors(&pool), []);
+}
+
+#[test]
+fn server_that_its_agent_rejects_is_reset_at_once_unless_a_time_is_given() {
+    for (option, listed, expected) in [
+        ("", &[(1, 1)][..], &[ErrorKind::ConnectionReset][..]),
+        ("--reset-after 30s", &[(1, 1), (2, 0)], &[]),
+    ] {
+        let site = site_with_vip(false);
+        let check = "--check 10.0.0.100:80=http://:9200/healthz";
+        let daemon = site.start(&format!("tcpcheck watch --rules {FILE} --interval 1 {check} {option}"));
+        let (_other, pool) = connect_to_both(&site);
+
+        site.fail_page(2);
+        daemon.wait_for_line("10.0.0.2:80 is down", 10 * SECONDS);
+
+        assert_eq!(weights(&site.director), listed, "{option}");
+        assert_eq!(errors(&pool), expected, "{option}");
+    }
+}
+
+#[test]
 fn sysctls_end_with_the_fault_even_after_a_kill_unless_the_admin_has_set_them() {
     let site = site_with_vip(true);
     let command = format!("{WATCH} --reset-after 10m");
@@ -175,23 +211,23 @@ fn borrowed_sysctl_ends_before_a_drain_or_reload_returns() {
 }
 
 #[test]
-fn sysctl_is_not_borrowed_if_another_program_may_rely_on_it() {
+fn sysctl_is_borrowed_until_another_program_gives_weight_0_to_a_sticky_server() {
     let foreign = "-A -t 10.0.0.100:81 -p 600\n-a -t 10.0.0.100:81 -r 10.0.0.1 -g\n";
-    for is_foreign in [false, true] {
+    for port in [80, 81] {
         let site = site_with_vip(true);
         site.director.input("ipvsadm -R", foreign);
         let daemon = site.start(&format!("{WATCH} --reset-after 10m --resync 1h"));
-        let _connections = connect_to_both(&site);
+        let (_other, pool) = connect_to_both(&site);
         site.fail_page(2);
         expect_sysctls(&site.director, [true, true]);
 
-        if is_foreign {
-            let attempt = || TcpStream::connect_timeout(&([10, 0, 0, 100], 81).into(), SECONDS);
-            drop(site.client.on_net(attempt));
-        } else {
-            site.director.ok("ipvsadm -e -t 10.0.0.100:80 -r 10.0.0.1 -g -w 0");
-        }
+        // The sysctl does not affect the sticky client of a server that has a weight.
+        let attempt = || TcpStream::connect_timeout(&([10, 0, 0, 100], 81).into(), SECONDS);
+        drop(site.client.on_net(attempt));
+        pause(5 * SECONDS);
+        assert_eq!((errors(&pool), sysctls(&site.director)), (vec![], [true, true]));
 
+        site.director.ok(&format!("ipvsadm -e -t 10.0.0.100:{port} -r 10.0.0.1 -g -w 0"));
         daemon.wait_for_line("resetting the connections of 10.0.0.2:80", 5 * SECONDS);
         assert!(!sysctls(&site.director)[1]);
     }
@@ -201,7 +237,7 @@ fn sysctl_is_not_borrowed_if_another_program_may_rely_on_it() {
 fn deleted_server_loses_its_connections_only_if_it_does_not_return() {
     for program in ["ipvsctl", "ipvsadm"] {
         let site = site_with_vip(true);
-        let _daemon = site.start(&format!("{WATCH} --reset-after 30s"));
+        let _daemon = site.start(WATCH);
         let (_other, pool) = connect_to_both(&site);
         let server = "-t 10.0.0.100:80 -r 10.0.0.2";
 
@@ -221,12 +257,48 @@ fn deleted_server_loses_its_connections_only_if_it_does_not_return() {
 }
 
 #[test]
+fn rebuild_with_ipvsctl_resets_no_connection_during_a_drain() {
+    let site = site_with_vip(false);
+    let host = &site.director;
+    let _daemon = site.start(WATCH);
+    let (_other, pool) = connect_to_both(&site);
+    host.ok("tcpcheck drain 10.0.0.1");
+    expect_sysctls(host, [true, false]);
+
+    host.ok(&["sh", "-ec", "ipvsctl -Sn >/run/saved; ipvsctl -C; sleep 0.2; ipvsctl -R </run/saved"]);
+
+    site.expect(&[(1, 0), (2, 1)]);
+    expect_sysctls(host, [true, false]);
+    assert_eq!(errors(&pool), []);
+}
+
+#[test]
+fn dead_server_with_weight_0_causes_no_reading_of_other_services() {
+    const SERVICES: usize = 100;
+    let others: String = (1..=SERVICES).map(|port| format!("-A -t 10.0.0.200:{port} -p 600\n")).collect();
+    let mut site = Site::new(&(web(&[(1, 1), (2, 0)]).replace("-s wrr", "-s wrr -p 600") + &others));
+    let daemon = site.watch("--resync 1h");
+    site.fail(2);
+    daemon.wait_for_line("10.0.0.2:80 is down", 10 * SECONDS);
+    // This outlasts the time of --reset-after.
+    pause(35 * SECONDS);
+
+    let pid = site.director.ok("pidof tcpcheck");
+    let strace = site.director.spawn(&format!("strace -f -p {} -e trace=sendto,sendmsg", pid.trim()));
+    strace.wait_for_line("attached", 10 * SECONDS);
+    pause(20 * SECONDS);
+
+    let requests = strace.log().matches("nlmsg_type").count();
+    assert!((1..SERVICES).contains(&requests), "{requests} requests:\n{}", strace.log());
+    assert_eq!((site.weights(), sysctls(&site.director)), (vec![(1, 1), (2, 0)], [false, false]));
+}
+
+#[test]
 fn deleted_server_loses_its_connections_despite_a_restart() {
-    let command = format!("{WATCH} --reset-after 30s");
     // The daemon is killed before the deletion, while the server may return, and while its connections expire.
     for delay in [None, Some(SECONDS), Some(20 * SECONDS)] {
         let site = site_with_vip(false);
-        let daemon = site.start(&command);
+        let daemon = site.start(WATCH);
         let (_other, pool) = connect_to_both(&site);
 
         if delay.is_none() {
@@ -237,7 +309,7 @@ fn deleted_server_loses_its_connections_despite_a_restart() {
             pause(delay);
             daemon.kill();
         }
-        let _daemon = site.start(&command);
+        let _daemon = site.start(WATCH);
 
         pause(10 * SECONDS);
         assert_eq!(errors(&pool), [ErrorKind::ConnectionReset], "{delay:?}");
@@ -247,9 +319,12 @@ fn deleted_server_loses_its_connections_despite_a_restart() {
 #[test]
 fn restart_gives_no_clients_to_a_failed_server() {
     let rules = web(&[(1, 1), (2, 1)]);
-    for (text, source) in [(rules.as_str(), "--interval 1 --rules"), (KEEPALIVED_CONF, "--ipvs --config")] {
+    for (text, source, no_reset) in
+        [(rules.as_str(), "--interval 1 --rules", NEVER), (KEEPALIVED_CONF, "--ipvs --config", "")]
+    {
         let mut site = Site::new(text);
-        let (plain, resetting) = (format!("{source} {FILE}"), format!("{source} {FILE} --reset-after 10s"));
+        let (plain, resetting) =
+            (format!("{source} {FILE} {no_reset}"), format!("{source} {FILE} --reset-after 10s"));
         let mut daemon = watch(&site.director, &resetting);
         site.fail(1);
         for weights in [&[(1, 0), (2, 1)][..], &[(2, 1)]] {
@@ -282,7 +357,7 @@ fn lvs_apply_adds_and_drops_the_option_and_restores_the_previous_value() {
 
     for was_on in [false, true] {
         host.ok(&format!("sysctl -w net.ipv4.vs.expire_nodest_conn={}", u8::from(was_on)));
-        for (option, expected) in [("--reset-after 30s", true), ("--reset-after 0", true), ("", was_on)] {
+        for (option, expected) in [("", true), ("--reset-after 0", true), (NEVER, was_on)] {
             write_options(host, &format!("{CHECKS} {option}"), ROUTER);
             host.ok("lvs-apply --strict");
             expect_sysctls(host, [expected, false]);
@@ -294,7 +369,8 @@ fn lvs_apply_adds_and_drops_the_option_and_restores_the_previous_value() {
 fn roll_and_option_never_switch_the_sysctl_off_for_each_other() {
     let site = WebSite::new();
     let host = &site.director;
-    write_options(host, CHECKS, ROUTER);
+    let without_resets = format!("{CHECKS} {NEVER}");
+    write_options(host, &without_resets, ROUTER);
     let _daemons = start(&site);
     let _connections = connect_to_both(&site);
     host.script("/etc/update", &format!("vrrpd reload --all && sleep 10 && grep -x 2 {SYSCTL}"));
@@ -308,11 +384,12 @@ fn roll_and_option_never_switch_the_sysctl_off_for_each_other() {
     drop(site.client.on_net(attempt));
     host.write(FILE, &host.read(FILE).replace(backup, &format!("{backup} -w 0")));
 
-    write_options(host, &format!("{CHECKS} --reset-after 30s"), ROUTER);
+    write_options(host, CHECKS, ROUTER);
     host.ok(roll);
+    pause(5 * SECONDS);
     assert!(is_sysctl_on(host));
 
-    write_options(host, CHECKS, ROUTER);
+    write_options(host, &without_resets, ROUTER);
     host.ok(roll);
     expect_sysctls(host, [false, false]);
 }
@@ -321,7 +398,7 @@ fn roll_and_option_never_switch_the_sysctl_off_for_each_other() {
 fn sysctl_stays_on_despite_other_programs() {
     let site = site_with_vip(false);
     let host = &site.director;
-    let _first = site.start(&format!("{WATCH} --reset-after 30s"));
+    let _first = site.start(WATCH);
     let _connections = connect_to_both(&site);
     host.ok("tcpcheck drain 10.0.0.1");
     expect_sysctls(host, [true, false]);

@@ -21,7 +21,7 @@ fn command_that_status_advises_saves_failed_and_drained_servers() {
     site.fail(2);
     site.director.ok("tcpcheck drain 10.0.0.3");
     site.director.ok(&format!("ipvsctl -e {WEB} -r 10.0.0.1 -w 7"));
-    site.expect(&[(1, 7), (3, 0)]);
+    site.expect(&[(1, 7), (2, 0), (3, 0)]);
     let status = site.director.run("tcpcheck status").stdout;
     let command = status.rsplit('\'').nth(1).expect("a quoted command");
     for _ in 0..2 {

@@ -49,7 +49,7 @@ fn services_with_the_same_check_keep_their_own_retries() {
     });
 
     site.fail(2);
-    site.expect(&[(1, 1)]);
+    site.expect(&[(1, 1), (2, 0)]);
     assert_eq!(database_weights(&site), [(1, 1), (2, 1)]);
 }
 
@@ -78,7 +78,7 @@ fn contradicting_values_are_refused_before_the_table_is_written() {
     for (options, error) in [
         ("--interval 1 --interval 2", "--interval 1 and --interval 2"),
         ("--timeout fwmark:1=1 --timeout fwmark:1=2", "--timeout fwmark:1=1 and --timeout fwmark:1=2"),
-        ("--reset-after fwmark:1=0", "add --reset-after 30s"),
+        ("--reset-after never --reset-after fwmark:1=0", "set --reset-after 30s"),
     ] {
         let start = site.director.run(&format!("tcpcheck watch --rules {FILE} {options}"));
         assert!(start.status == 2 && start.stderr.contains(error), "{start}");

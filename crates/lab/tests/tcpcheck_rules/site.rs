@@ -13,6 +13,8 @@ pub(crate) const FILE: &str = "/run/rules";
 pub(crate) const WEB: &str = "-t 10.0.0.100:80";
 /// The last byte of each real server's addresses.
 pub(crate) const SERVERS: [u8; 4] = [1, 2, 3, 4];
+/// The option with which a failed server leaves the table at once.
+pub(crate) const NEVER: &str = "--reset-after never";
 
 pub(crate) struct Site {
     pub director: Host,
@@ -65,9 +67,17 @@ impl Site {
         weights(&self.director)
     }
 
+    /// Waits for these weights, but not long enough for the default time of `--reset-after`.
     #[track_caller]
     pub(crate) fn expect(&self, weights: &[(u8, u32)]) {
-        wait(30 * SECONDS, &format!("the weights {weights:?}"), || self.weights() == weights);
+        wait(25 * SECONDS, &format!("the weights {weights:?}"), || self.weights() == weights);
+    }
+
+    /// Waits until a failed server has had weight 0, and has then left the table.
+    #[track_caller]
+    pub(crate) fn expect_removal(&self, server: u8) {
+        wait(10 * SECONDS, "weight 0 of the failed server", || self.weights().contains(&(server, 0)));
+        wait(35 * SECONDS, "its removal", || self.weights().iter().all(|(listed, _)| *listed != server));
     }
 
     pub(crate) fn saved(&self) -> String {

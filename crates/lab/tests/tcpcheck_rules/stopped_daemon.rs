@@ -22,7 +22,7 @@ fn edit_of_a_withheld_server_says_how_to_go_on_without_the_daemon() {
     let mut site = Site::new(&web(&[(1, 1), (2, 1)]));
     let daemon = site.watch("");
     site.fail(2);
-    site.expect(&[(1, 1)]);
+    site.expect_removal(2);
     let [add, delete] = ["-a", "-d"].map(|command| format!("ipvsctl {command} {WEB} -r 10.0.0.2"));
     let replace = format!("{delete} && {add}");
     assert_eq!(site.director.sh(&replace).stderr, "");

@@ -138,20 +138,23 @@ fn overdue_server_with_sticky_clients_prevents_no_evacuation() {
 }
 
 #[test]
-fn overdue_server_of_a_sticky_service_has_its_weight_for_the_whole_roll() {
-    let site = site_with_vip(true);
-    let other = "-A -u 10.0.0.100:53\n-a -u 10.0.0.100:53 -r 10.0.0.3\n-a -u 10.0.0.100:53 -r 10.0.0.4\n";
-    site.director.write(FILE, &(site.director.read(FILE) + other));
-    let _daemon = watch(&site, CHECKS);
-    hang(&site);
+fn overdue_server_of_a_sticky_service_has_its_weight_while_a_roll_moves_sticky_clients() {
+    for (persistence, expected, sysctl) in [("", DIVERTED, "0"), ("-p 600", BOTH, "2")] {
+        let site = site_with_vip(true);
+        let dns = "-u 10.0.0.100:53";
+        let other = format!("-A {dns} {persistence}\n-a {dns} -r 10.0.0.3\n-a {dns} -r 10.0.0.4\n");
+        site.director.write(FILE, &(site.director.read(FILE) + &other));
+        let _daemon = watch(&site, CHECKS);
+        hang(&site);
 
-    // This roll leaves `expire_quiescent_template` off, so only its lock can explain the weight.
-    let roll =
-        site.director.spawn(&["tcpcheck", "roll", "10.0.0.3", "--grace", "0", "--", "sh", "-c", "sleep 5"]);
-    roll.wait_for_line("running sh", 10 * SECONDS);
-    assert_eq!(weights(&site.director), BOTH);
-    assert_eq!(site.director.read(TEMPLATE_SYSCTL).trim(), "0");
-    site.expect(DIVERTED);
+        let roll = site
+            .director
+            .spawn(&["tcpcheck", "roll", "10.0.0.3", "--grace", "0", "--", "sh", "-c", "sleep 5"]);
+        roll.wait_for_line("running sh", 10 * SECONDS);
+        assert_eq!(weights(&site.director), expected);
+        assert_eq!(site.director.read(TEMPLATE_SYSCTL).trim(), sysctl);
+        site.expect(DIVERTED);
+    }
 }
 
 #[test]
@@ -175,8 +178,7 @@ fn pause_of_the_daemon_makes_no_server_overdue() {
 
 #[test]
 fn stop_or_crash_of_the_daemon_leaves_no_weight_of_0_behind() {
-    let with_reset = format!("{CHECKS} --reset-after 30s");
-    for options in [with_reset.as_str(), "--ipvs --config /run/conf"] {
+    for options in [CHECKS, "--ipvs --config /run/conf"] {
         let site = WebSite::new();
         site.director.write("/run/conf", KEEPALIVED_CONF);
         let daemon = watch(&site, options);

@@ -98,11 +98,11 @@ fn directors_serve_beside_a_server_that_listens_only_on_the_vip() {
     // The master forwards the probe to a healthy server, whose response must not count.
     wait_for_passed_probes(&backup, "10.0.0.2:80", 1);
     service_of_master.kill();
-    wait(10 * SECONDS, "only the master is removed", || weights(&backup) == [(1, 1), (3, 1)]);
+    wait(10 * SECONDS, "only the master to fail", || weights(&backup) == [(1, 1), (2, 0), (3, 1)]);
     // A timeout would come seconds later than the master's own result, and a shared outage would move the VIP.
     daemon.wait_for_line("10.0.0.2:80 is down: connection refused", SECONDS);
     server.ok("rs-prep down --all");
-    wait(10 * SECONDS, "the server without the VIP is removed", || weights(&backup) == [(1, 1)]);
+    wait(10 * SECONDS, "the server without the VIP to fail", || weights(&backup) == [(1, 1), (2, 0), (3, 0)]);
 }
 
 #[test]
@@ -155,14 +155,14 @@ fn serving_master_tolerates_a_firewall_that_precedes_its_start() {
 }
 
 #[test]
-fn server_without_the_vip_is_removed() {
+fn server_without_the_vip_gets_no_clients() {
     let site = WebSite::new();
     // The optional sandbox leaves these capabilities, among others.
     let daemon =
         site.start(&format!("setpriv --no-new-privs --bounding-set=-all,+net_admin,+net_raw {WATCH}"));
     site.server(2).ok("rs-prep down --all");
     daemon.wait_for_line("10.0.0.2:80 is down: timed out", 10 * SECONDS);
-    site.expect(&[(1, 1)]);
+    site.expect(&[(1, 1), (2, 0)]);
     let (cause, remedy) = ("may lack the VIP 10.0.0.100", "rs-prep up 10.0.0.100 --scope host --persist");
     daemon.wait_for_line(remedy, 3 * SECONDS);
     for command in

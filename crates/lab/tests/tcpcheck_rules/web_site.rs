@@ -10,7 +10,7 @@ use crate::site::{FILE, web, weights};
 pub(crate) const WATCH: &str =
     "tcpcheck watch --rules /run/rules --check http://10.0.0.100/healthz --via vip --interval 1 --timeout 1";
 const NGINX: &str = "daemon off; master_process off; user root; pid /run/nginx.pid; events {}
-    http { access_log off; server { listen 80; location /missing { return 404; }
+    http { access_log off; server { listen 80; listen 9200; location /missing { return 404; }
     location /healthz { if (-f /run/unhealthy) { return 503; } return 200; } location / { return 200; } } }";
 
 pub(crate) struct WebSite {
@@ -61,9 +61,10 @@ impl WebSite {
         self.server(server).ok("rm /run/unhealthy");
     }
 
+    /// Waits for these weights, but not long enough for the default time of `--reset-after`.
     #[track_caller]
     pub(crate) fn expect(&self, wanted: &[(u8, u32)]) {
-        wait(30 * SECONDS, &format!("the weights {wanted:?}"), || weights(&self.director) == wanted);
+        wait(25 * SECONDS, &format!("the weights {wanted:?}"), || weights(&self.director) == wanted);
     }
 }
 
