@@ -1,7 +1,10 @@
 //! Tests of the whole path from the monitor to an in-memory kernel.
 
 pub(crate) mod fixture;
+mod history;
+mod keepalived;
 mod reset_after;
+mod sticky_clients;
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -11,21 +14,25 @@ use lvs_core::compatibility::Compatibility;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{ServiceFlags, ServiceKey, Table};
 use lvs_core::time::Time;
-use lvs_protocol::tcpcheck::DrainMode;
+use lvs_protocol::tcpcheck::{DrainMode, Drained};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 
 use self::fixture::{Cycle, FakeKernel};
-use super::facts::{Clients, Control, EntryId};
+use super::facts::{Clients, Control, EntryId, Host, lists};
 use crate::checks::outcome::{Outcome, Reason};
 use crate::config::build_checks::servers;
 use crate::config::entry_endpoint;
 use crate::config::options::Options;
+use crate::drain::drain_list::DrainList;
 use crate::monitor::tests::config;
 use crate::monitor::tests::random_steps::{self, Step, any_step, file};
 use crate::monitor::{Monitor, SavedState};
 use crate::scale_out::by_vip::LocalVips;
+
+const SESSIONS: Clients =
+    Clients { has_connections: true, has_open_connections: true, has_flows: false, has_sticky_clients: true };
 
 /// How a director shares its VIP with others.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -96,9 +103,27 @@ impl Director {
         self.write_changes()
     }
 
+    /// Lets all checks of a host pass, or fail until their retries are used up.
+    fn set_health(&mut self, last: u8, is_up: bool) {
+        let outcome = if is_up { Outcome::pass(Duration::ZERO) } else { Outcome::Fail(Reason::Refused) };
+        let mut numbers = Vec::new();
+        for (number, check) in self.monitor.numbered_checks() {
+            if self.monitor.endpoint(check.servers[0]).addr == IpAddr::from([10, 0, 0, last]) {
+                numbers.extend([number; 2]);
+            }
+        }
+        for number in numbers {
+            self.monitor.observe(number, outcome.clone(), self.now);
+        }
+    }
+
     /// Sets the counters of a server in all services that list it.
     fn set_clients(&mut self, last: u8, clients: Clients) {
         for (key, entry) in self.cycle.kernel.table().services {
+            let clients = Clients {
+                has_sticky_clients: clients.has_sticky_clients && entry.service.persistence.is_some(),
+                ..clients
+            };
             let own =
                 entry.servers.into_keys().filter(|server| server.addr == IpAddr::from([10, 0, 0, last]));
             self.cycle.clients.extend(own.map(|server| ((key, server), clients)));
@@ -257,6 +282,21 @@ fn sh_slots_follow_the_order_in_which_servers_are_added() {
         director.play(Step::Drain(1, Some(DrainMode::Graceful)), None);
         director.play(Step::Reload(text.clone()), None);
         assert_eq!((director.weights(), director.resync()), (weights.to_vec(), vec![]), "{mode:?}");
+    }
+}
+
+#[test]
+fn drained_server_that_goes_down_keeps_its_sh_slots_unless_clients_are_bound_to_it() {
+    let drain = || Step::Drain(1, Some(DrainMode::Graceful));
+    for (lines, steps, weights) in [
+        ("", [drain(), refusal()], &[0, 19, 10][..]),
+        ("persistence_timeout 60", [drain(), refusal()], &[10, 10]),
+        ("", [refusal(), drain()], &[10, 10]),
+    ] {
+        let text = three_servers(&format!("lb_algo sh\n{lines}"));
+        let mut director = Director::start(&text, Options::default(), Mode::Alone);
+        steps.iter().for_each(|step| director.play(step.clone(), None));
+        assert_eq!(director.weights(), weights, "{lines}, {steps:?}");
     }
 }
 

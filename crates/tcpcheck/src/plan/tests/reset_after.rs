@@ -1,15 +1,10 @@
 //! `--reset-after`. Each step takes one second.
 
-use lvs_protocol::tcpcheck::Drained;
-
 use super::*;
-use crate::drain::drain_list::DrainList;
 
 const IDLE: &[u32] = &[0, 10, 10];
 const REMOVED: &[u32] = &[10, 10];
 const STICKY: &str = "persistence_timeout 60";
-const SESSIONS: Clients =
-    Clients { has_connections: true, has_open_connections: true, has_flows: false, has_sticky_clients: true };
 
 fn reset_after(seconds: u64) -> Options {
     Options {
@@ -49,6 +44,24 @@ fn server_leaves_at_once_with_time_0_or_where_weight_0_would_hold_clients() {
         [("", 0), ("inhibit_on_failure", 0), ("protocol UDP", 30), (STICKY, 0), ("lb_algo dh", 30)]
     {
         assert_eq!(after_failure(lines, reset_after(seconds)).weights(), REMOVED, "{lines}");
+    }
+}
+
+#[test]
+fn only_the_default_time_is_0_for_a_server_that_an_agent_rejects() {
+    let rejection = Reason::Answer("HTTP status 503".to_owned());
+    for (port, reason, has_default_reset, expected) in [
+        (9200, rejection.clone(), true, REMOVED),
+        (9200, rejection.clone(), false, IDLE),
+        (9200, Reason::Refused, true, IDLE),
+        (9200, Reason::TimedOut, true, IDLE),
+        (80, rejection, true, IDLE),
+    ] {
+        let text = three_servers("").replace("retry 0", &format!("retry 0\nconnect_port {port}"));
+        let mut director =
+            Director::start(&text, Options { has_default_reset, ..reset_after(30) }, Mode::Alone);
+        director.play(Step::Outcome(0, Outcome::Fail(reason.clone())), None);
+        assert_eq!(director.weights(), expected, "{port}, {reason:?}, {has_default_reset}");
     }
 }
 
