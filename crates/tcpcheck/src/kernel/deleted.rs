@@ -173,6 +173,39 @@ mod tests {
     }
 
     #[test]
+    fn servers_that_are_deleted_one_after_another_wait_together() {
+        let mut deleted = Deleted::default();
+        deleted.notice(vec![id(2)], at(0));
+        deleted.notice(vec![id(3), id(1)], at(5));
+        assert_eq!(deleted.advance(|_| false, at(10)), []);
+        assert_eq!(Vec::from_iter(deleted.servers()), [1, 2, 3].map(id));
+
+        assert_eq!(deleted.deadline(at(10)), Some(at(11)));
+        assert_eq!(deleted.advance(|server| *server == id(2), at(11)), [1, 3].map(id));
+    }
+
+    #[test]
+    fn missing_server_is_awaited_only_during_an_announced_rebuild() {
+        let mut deleted = Deleted::default();
+        deleted.notice(vec![id(1)], at(0));
+        assert!(!deleted.awaits(&id(1), at(0)));
+
+        deleted.announce(at(0));
+        assert!(deleted.awaits(&id(1), at(5)));
+        assert!(!deleted.awaits(&id(2), at(5)) && !deleted.awaits(&id(1), at(6)));
+    }
+
+    #[test]
+    fn own_removal_without_a_flush_needs_the_sysctl_until_its_connections_have_expired() {
+        let mut deleted = Deleted::default();
+        deleted.expire([id(1)], at(100));
+        for (second, is_needed) in [(0, true), (99, true), (100, false)] {
+            deleted.advance(|_| false, at(second));
+            assert_eq!((deleted.must_end(), deleted.servers().count()), (is_needed, usize::from(is_needed)));
+        }
+    }
+
+    #[test]
     fn flush_ends_the_need_after_three_seconds() {
         let mut deleted = Deleted::default();
         deleted.expire([id(1)], at(900));

@@ -117,3 +117,6 @@ pub(super) fn adopt_restored_weights(running: &mut Table, found: &Table) -> bool
     }
     !ops.is_empty()
 }
+
+#[cfg(test)]
+mod tests;
