@@ -93,6 +93,14 @@ fn requests_are_read_and_written_unchanged() {
 }
 
 #[test]
+fn requests_since_the_last_release_are_read_and_written_unchanged() {
+    for line in ["attend", "attend 192.0.2.21 192.0.2.23:80", "can-move 192.0.2.21", "deleting", "resets"] {
+        assert_eq!(Request::parse(line, true).unwrap().to_string(), line);
+        assert_eq!(Request::parse(line, false).is_ok(), line == "resets", "{line}");
+    }
+}
+
+#[test]
 fn untrusted_clients_may_only_query() {
     for line in &tcpcheck_requests() {
         let is_query = ["status", "metrics", "snmp", "places"].iter().any(|query| line.starts_with(query));
