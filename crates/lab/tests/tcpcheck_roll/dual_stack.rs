@@ -34,14 +34,13 @@ fn real_server(lab: &Lab, number: u8) -> (Daemon, Host) {
     (start_nginx(&host), host)
 }
 
-#[test]
-fn clients_of_both_families_are_served_during_each_update() {
+fn assert_served_during_each_update(rules: &str) {
     let lab = Lab::new();
     let servers = [1, 2].map(|n| real_server(&lab, n));
     let [director, client] = [101, 50].map(|n| boot(&lab, n));
     director.ok("ip address add 10.0.0.100/32 dev ens192");
     director.ok("ip address add 2001:db8::100/128 dev ens192 nodad preferred_lft 0");
-    director.write("/etc/rules", RULES);
+    director.write("/etc/rules", rules);
     let watch = director.spawn("tcpcheck watch --rules /etc/rules --interval 1s --timeout 1s");
     watch.wait_for_line("watching", 10 * SECONDS);
     let (_, example) = MANUAL.split_once("# update-both").expect("the example");
@@ -51,7 +50,9 @@ fn clients_of_both_families_are_served_during_each_update() {
     let connect_twice =
         |vip: &str| client.on_net(|| [(); 2].map(|()| TcpStream::connect((vip, 80)).expect(vip)));
 
+    director.ok("tcpcheck drain 2001:db8::2");
     let downloads = connect_twice("2001:db8::100");
+    director.ok("tcpcheck resume 2001:db8::2");
     let roll = director.spawn("tcpcheck roll --settle 1s 10.0.0.1 10.0.0.2 -- /etc/update-both");
     assert!(downloads.iter().all(|stream| get(stream, "/slow").unwrap()));
     assert!(!roll.log().contains("updating"), "{}", roll.log());
@@ -69,6 +70,16 @@ fn clients_of_both_families_are_served_during_each_update() {
     }
     expect_exit(&roll, 0, &[]);
     assert_eq!(director.ok("ipvsadm -Sn").matches("-w 1").count(), 4);
+}
+
+#[test]
+fn clients_of_both_families_are_served_during_each_update() {
+    assert_served_during_each_update(RULES);
+}
+
+#[test]
+fn sticky_clients_of_both_families_move_during_each_update() {
+    assert_served_during_each_update(&RULES.replace("-s rr", "-s rr -p 3600"));
 }
 
 #[test]

@@ -6,32 +6,11 @@ use std::thread;
 
 use lab::{Daemon, SECONDS, Signal, pause, wait};
 
-use crate::site::{Options, ROUND_ROBIN, Site};
+use crate::site::{ROUND_ROBIN, STICKY, Site};
 use crate::web::{browse, get};
-use crate::{expect_exit, sysctls};
+use crate::{expect_exit, expect_sysctls, sysctls};
 
 const EVACUATE: &str = "tcpcheck drain 10.0.0.1 --evacuate --wait";
-const STICKY: Options = ("-s rr -p 3600", "-g");
-
-/// Sends the clients that `connect` starts to the first server.
-fn on_first_server<T>(site: &Site, connect: impl FnOnce() -> T) -> T {
-    site.director.ok("tcpcheck drain 10.0.0.2");
-    let clients = connect();
-    site.director.ok("tcpcheck resume 10.0.0.2");
-    clients
-}
-
-fn has_first_server(site: &Site) -> bool {
-    site.director.read("/proc/net/ip_vs").contains("0A000001:0050")
-}
-
-fn restart_daemon(site: &Site, options: &str) -> Daemon {
-    site.daemons[0].stop(5 * SECONDS);
-    let daemon = site.director.spawn(&format!("tcpcheck watch --rules /etc/rules --interval 1 {options}"));
-    daemon.wait_for_line("watching", 10 * SECONDS);
-    site.director.ok("tcpcheck status");
-    daemon
-}
 
 fn start_waiting(site: &Site) -> Daemon {
     let evacuation = site.director.spawn(&format!("{EVACUATE} 10m"));
@@ -42,10 +21,9 @@ fn start_waiting(site: &Site) -> Daemon {
 /// Evacuates and unplugs the server of a proxy that reuses its ports.
 fn assert_lossless(site: &Site) {
     let (client, stop) = (&site.client, &AtomicBool::new(false));
-    let before = sysctls(&site.director);
     client.ok(&["sysctl", "-w", "net.ipv4.ip_local_port_range=40000 40063", "net.ipv4.tcp_tw_reuse=1"]);
     thread::scope(|scope| {
-        on_first_server(site, || {
+        site.on_first_server(|| {
             scope.spawn(move || client.on_net(|| browse("/", false, stop)));
             pause(5 * SECONDS);
         });
@@ -54,8 +32,8 @@ fn assert_lossless(site: &Site) {
         pause(10 * SECONDS);
         stop.store(true, Ordering::Relaxed);
     });
-    // With `--reset-after`, one stays on until the server's closed connections have expired.
-    wait(180 * SECONDS, "the previous sysctls", || sysctls(&site.director) == before);
+    // One stays on until the server's closed connections have expired.
+    wait(180 * SECONDS, "the previous sysctls", || sysctls(&site.director) == "0\n0\n");
 }
 
 #[test]
@@ -70,20 +48,22 @@ fn proxy_loses_no_request() {
 #[test]
 fn closed_connections_count_only_if_they_could_catch_a_reused_port() {
     let site = Site::new(ROUND_ROBIN);
+    let without_resets = site.restart_daemon("--reset-after never");
     drop(site.idle_connections());
     let plain = site.director.spawn("tcpcheck drain 10.0.0.1 --wait 10s --skip-inactive");
     expect_exit(&plain, 0, &["reuse a port", "--evacuate"]);
     expect_exit(&site.director.spawn(&format!("{EVACUATE} 10s")), 1, &["closed connections expire"]);
 
     site.director.ok("tcpcheck resume 10.0.0.1");
-    let _daemon = restart_daemon(&site, "--reset-after 30s");
+    without_resets.stop(5 * SECONDS);
+    let _daemon = site.start_daemon("");
     assert_lossless(&site);
 }
 
 #[test]
 fn open_connections_count_until_they_are_idle() {
     let site = Site::new(ROUND_ROBIN);
-    let [busy, _idle] = on_first_server(&site, || site.idle_connections());
+    let [busy, _idle] = site.on_first_server(|| site.idle_connections());
     let evacuation = start_waiting(&site);
     pause(40 * SECONDS);
     assert!(get(&busy, "/").unwrap());
@@ -93,21 +73,23 @@ fn open_connections_count_until_they_are_idle() {
     assert!(!evacuation.log().contains("evacuated"), "{}", evacuation.log());
     expect_exit(&evacuation, 0, &["2 idle connections remained"]);
     assert_eq!(evacuation.log().matches("left:").count(), 6, "{}", evacuation.log());
-    assert!(has_first_server(&site));
+    assert!(site.has_first_server());
 }
 
 #[test]
 fn interrupted_evacuation_restores_the_sysctls_and_can_be_repeated() {
     let site = Site::new(STICKY);
-    let open = on_first_server(&site, || site.idle_connections());
+    let _daemon = site.restart_daemon("--reset-after never");
+    let open = site.on_first_server(|| site.idle_connections());
     expect_exit(&site.director.spawn(&format!("{EVACUATE} 1s")), 1, &["stays drained"]);
-    assert_eq!(sysctls(&site.director), "0\n0\n");
+    expect_sysctls(&site.director, "0\n0\n");
 
     for signal in [Signal::SIGTERM, Signal::SIGKILL] {
         let evacuation = start_waiting(&site);
         assert_eq!(sysctls(&site.director), "2\n2\n");
         evacuation.signal(signal);
-        wait(10 * SECONDS, "the sysctls are restored", || sysctls(&site.director) == "0\n0\n");
+        evacuation.wait_for_exit(10 * SECONDS);
+        expect_sysctls(&site.director, "0\n0\n");
         assert!(get(&open[0], "/").unwrap());
     }
 
@@ -116,7 +98,7 @@ fn interrupted_evacuation_restores_the_sysctls_and_can_be_repeated() {
     expect_exit(&evacuation, 1, &["resumed meanwhile"]);
     drop(open);
     site.director.ok(&format!("{EVACUATE} 20s"));
-    assert!(!has_first_server(&site));
+    assert!(!site.has_first_server());
 }
 
 #[test]
@@ -125,24 +107,24 @@ fn evacuation_lasts_until_the_resume() {
     let evacuate = format!("{EVACUATE} 1s");
     for command in [&evacuate, &evacuate, "tcpcheck drain 10.0.0.1", "tcpcheck reload"] {
         site.director.ok(command);
-        assert!(!has_first_server(&site), "{command}");
+        assert!(!site.has_first_server(), "{command}");
     }
 
-    let _daemon = restart_daemon(&site, "");
+    let _daemon = site.restart_daemon("");
     let status = site.director.tcpcheck_status();
     assert!(status.is_healthy());
     assert_eq!(status.compared.unwrap().drains, ["10.0.0.1"]);
-    assert!(!has_first_server(&site));
+    assert!(!site.has_first_server());
 
     site.director.ok("tcpcheck resume 10.0.0.1 --wait 10s");
     site.director.ok("tcpcheck drain 10.0.0.1");
-    assert!(has_first_server(&site));
+    assert!(site.has_first_server());
 }
 
 #[test]
 fn sticky_clients_of_another_drained_server_prevent_it() {
     let site = Site::new(STICKY);
-    let _open = on_first_server(&site, || site.idle_connections());
+    let _open = site.on_first_server(|| site.idle_connections());
     expect_exit(&site.director.spawn("tcpcheck drain 10.0.0.1"), 0, &["sticky clients", "--evacuate"]);
     let evacuation = site.director.spawn("tcpcheck drain 10.0.0.2 --evacuate --wait 1m");
     expect_exit(&evacuation, 1, &["10.0.0.1:80 has weight 0"]);
@@ -150,26 +132,27 @@ fn sticky_clients_of_another_drained_server_prevent_it() {
 }
 
 #[test]
-fn roll_names_another_drained_server_only_if_it_moves_its_sticky_clients() {
-    const WARNING: &str = "10.0.0.1:80 has weight 0, so its sticky clients move too";
+fn roll_is_refused_only_if_it_would_move_the_sticky_clients_of_another_server() {
     let site = Site::new(STICKY);
     site.director.ok("ipvsctl -a -t 10.0.1.100:80 -r 10.0.0.3 -g -w 0");
-    let _open = on_first_server(&site, || site.idle_connections());
+    let _open = site.on_first_server(|| site.idle_connections());
     site.servers[1].0.ok("ip address add 10.0.0.4/16 dev ens192");
     site.director.ok("ipvsctl -a -t 10.0.1.100:80 -r 10.0.0.4 -g");
     site.director.ok("tcpcheck resume 10.0.0.4 --wait 20s");
     site.director.ok("tcpcheck drain 10.0.0.1");
-    let roll = || {
-        let output = site.director.run_for("tcpcheck roll --settle 0 10.0.0.2 -- true", 60 * SECONDS);
-        assert_eq!(output.status, 0, "{output}");
-        output.stderr
-    };
+    let roll = || site.director.spawn("tcpcheck roll --settle 0 10.0.0.2 -- true");
 
-    let warnings = roll();
-    assert!(warnings.contains(WARNING) && !warnings.contains("10.0.0.3"), "{warnings}");
+    expect_exit(&roll(), 1, &["nothing is updated", "10.0.0.1:80 has weight 0"]);
+    assert_eq!(site.drained_count(), 1);
 
+    // With the admin's value, these clients move anyway.
     site.director.ok("sysctl -w net.ipv4.vs.expire_quiescent_template=1");
-    assert!(!roll().contains(WARNING));
+    expect_exit(&roll(), 0, &[]);
+
+    // The third server has weight 0, but no clients.
+    site.director.ok("sysctl -w net.ipv4.vs.expire_quiescent_template=0");
+    site.director.ok("tcpcheck resume 10.0.0.1");
+    expect_exit(&roll(), 0, &[]);
 }
 
 #[test]
@@ -180,7 +163,7 @@ fn scheduler_without_a_fallback_prevents_it() {
 
     site.director.ok("tcpcheck drain 10.0.0.1 --now");
     site.director.ok(&format!("{EVACUATE} 1m"));
-    assert!(!has_first_server(&site));
+    assert!(!site.has_first_server());
 }
 
 #[test]
@@ -200,13 +183,14 @@ fn last_working_server_is_never_evacuated() {
 #[test]
 fn loss_of_the_vip_fails_it() {
     let site = Site::new(ROUND_ROBIN);
+    let _daemon = site.restart_daemon("--reset-after never");
     let _open = site.idle_connections();
     let evacuation = start_waiting(&site);
 
     site.director.ok("vrrpd release");
 
     expect_exit(&evacuation, 1, &["has lost the VIP 10.0.1.100", "stays drained"]);
-    assert_eq!(sysctls(&site.director), "0\n0\n");
+    expect_sysctls(&site.director, "0\n0\n");
 }
 
 /// Adds a service for the firewall mark of all packets to the VIP.
@@ -231,7 +215,7 @@ fn busy_udp_flow_of_a_mark_moves_after_the_wait() {
             server.set_read_timeout(Some(SECONDS / 2)).unwrap();
             server.recv(&mut [0]).is_ok()
         };
-        let _idle = on_first_server(&site, || {
+        let _idle = site.on_first_server(|| {
             wait(20 * SECONDS, "the flow", || reaches(&first));
             site.idle_connections()
         });
@@ -241,11 +225,11 @@ fn busy_udp_flow_of_a_mark_moves_after_the_wait() {
 
         expect_exit(&evacuation, 0, &["2 idle connections remained", "1 UDP flow ended"]);
         site.director.ok("ipvsctl save /etc/rules");
-        let _daemon = restart_daemon(&site, "");
-        assert!(!has_first_server(&site), "{options}");
+        let _daemon = site.restart_daemon("");
+        assert!(!site.has_first_server(), "{options}");
         site.director.ok("tcpcheck resume 10.0.0.1 --wait 20s");
         site.director.ok("tcpcheck drain 10.0.0.1");
-        assert!(has_first_server(&site), "{options}");
+        assert!(site.has_first_server(), "{options}");
     }
 }
 
@@ -253,7 +237,7 @@ fn busy_udp_flow_of_a_mark_moves_after_the_wait() {
 fn mark_without_udp_flows_keeps_the_server_and_needs_its_vip() {
     let site = Site::new(ROUND_ROBIN);
     add_mark(&site, "-s sh");
-    let _open = on_first_server(&site, || site.idle_connections());
+    let _open = site.on_first_server(|| site.idle_connections());
     let evacuation = start_waiting(&site);
 
     site.director.ok("vrrpd release");
@@ -261,7 +245,7 @@ fn mark_without_udp_flows_keeps_the_server_and_needs_its_vip() {
 
     let on_backup = start_waiting(&site);
     assert_eq!(on_backup.wait_for_exit(150 * SECONDS), 0, "{}", on_backup.log());
-    assert!(has_first_server(&site));
+    assert!(site.has_first_server());
 }
 
 #[test]
@@ -278,7 +262,7 @@ fn udp_flow_moves_after_the_wait() {
         server.recv(&mut [0]).unwrap();
     };
 
-    on_first_server(&site, || assert_reaches(&listeners[0]));
+    site.on_first_server(|| assert_reaches(&listeners[0]));
     expect_exit(&site.director.spawn(&format!("{EVACUATE} 5s")), 0, &["1 UDP flow ended"]);
     assert_reaches(&listeners[1]);
 }

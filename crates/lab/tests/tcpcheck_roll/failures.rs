@@ -3,7 +3,7 @@
 use lab::fixtures::tcpcheck_director::{Director, two_servers};
 use lab::{Daemon, SECONDS, Signal, wait};
 
-use crate::{expect_exit, finish_update, install_update, sysctls};
+use crate::{expect_exit, expect_sysctls, finish_update, install_update, sysctls};
 
 const ROLL: &str = "tcpcheck roll --wait 5s --settle 1s 10.0.0.1 10.0.0.2 --";
 const VIP: &str = "10.0.0.100/32 dev ens192";
@@ -131,7 +131,7 @@ fn a_failed_roll_is_repeated_from_the_failed_server_even_after_a_restart() {
     second.kill();
     finish_update(host, 0);
     expect_exit(&roll, 1, &["connection refused", "remaining: 10.0.0.2 10.0.0.1", "stays drained"]);
-    assert_eq!(sysctls(host), "0\n0\n");
+    expect_sysctls(host, "0\n0\n");
     assert!(!director.table().contains("10.0.0.2"), "persistent clients would return to the failed server");
 
     let _second = director.serve(1002);
@@ -140,26 +140,18 @@ fn a_failed_roll_is_repeated_from_the_failed_server_even_after_a_restart() {
 }
 
 #[test]
-fn the_next_roll_restores_the_sysctls_of_a_killed_one() {
+fn a_killed_roll_leaves_only_the_admins_sysctl_and_can_be_repeated() {
     let (director, _daemons) = master();
     director.host.ok("sysctl -w net.ipv4.vs.expire_nodest_conn=1");
-    roll_until(&director, "updating").kill();
+    let roll = roll_until(&director, "updating");
     assert_eq!(sysctls(&director.host), "1\n2\n");
+
+    roll.kill();
+    expect_sysctls(&director.host, "1\n0\n");
+
     director.host.ok(&format!("{ROLL} true"));
-    assert_eq!(sysctls(&director.host), "1\n0\n");
     director.expect(&[1, 2]);
-}
-
-#[test]
-fn a_refused_evacuation_or_roll_keeps_the_sysctls_of_a_killed_roll() {
-    let (director, _daemons) = master();
-    roll_until(&director, "updating").kill();
-
-    assert_refused(&director, "tcpcheck drain 10.0.0.2 --evacuate --wait 1m", 1, "nothing is");
-    assert_refused(&director, "tcpcheck roll 10.0.0.2 -- true", 1, "nothing is updated");
-    // A resume would restore the sysctls of a killed evacuation.
-    director.host.ok("tcpcheck resume 10.0.0.2");
-    assert_eq!(sysctls(&director.host), "2\n2\n");
+    expect_sysctls(&director.host, "1\n0\n");
 }
 
 #[test]

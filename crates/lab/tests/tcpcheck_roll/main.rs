@@ -12,7 +12,7 @@ mod temporary_sysctls;
 mod traffic;
 mod web;
 
-use lab::{Daemon, Host, SECONDS};
+use lab::{Daemon, Host, SECONDS, wait};
 
 /// Installs /etc/update, which prints its arguments and then waits for [`finish_update`].
 fn install_update(host: &Host) {
@@ -34,4 +34,10 @@ fn expect_exit(roll: &Daemon, status: i32, messages: &[&str]) {
 
 fn sysctls(host: &Host) -> String {
     host.ok("sysctl -n net.ipv4.vs.expire_nodest_conn net.ipv4.vs.expire_quiescent_template")
+}
+
+/// Waits for the values of [`sysctls`], which the daemon writes only after a command has ended.
+#[track_caller]
+fn expect_sysctls(host: &Host, values: &str) {
+    wait(10 * SECONDS, &format!("the sysctls {values:?}"), || sysctls(host) == values);
 }

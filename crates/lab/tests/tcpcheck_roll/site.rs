@@ -15,6 +15,9 @@ const NGINX: &str = "daemon off; user root; pid /run/nginx.pid; events {}
 /// The options of the service, and those of its real servers.
 pub(crate) type Options = (&'static str, &'static str);
 pub(crate) const ROUND_ROBIN: Options = ("-s rr", "-g");
+pub(crate) const STICKY: Options = ("-s rr -p 3600", "-g");
+
+const WATCH: &str = "tcpcheck watch --rules /etc/rules --check http://10.0.1.100/ --interval 1 --retries 1";
 
 pub(crate) struct Site {
     pub(crate) client: Host,
@@ -27,8 +30,7 @@ pub(crate) fn start_director(host: &Host, (scheduling, method): Options, priorit
     let servers = [1, 2].map(|n| format!("-a -t 10.0.1.100:80 -r 10.0.0.{n} {method}\n")).concat();
     host.write("/etc/rules", &format!("-A -t 10.0.1.100:80 {scheduling}\n{servers}"));
     host.ok("sysctl -w net.ipv4.ip_forward=1 net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.ens192.send_redirects=0");
-    let tcpcheck =
-        host.spawn("tcpcheck watch --rules /etc/rules --check http://10.0.1.100/ --interval 1 --retries 1");
+    let tcpcheck = host.spawn(WATCH);
     tcpcheck.wait_for_line("watching", 10 * SECONDS);
     let vrrpd =
         host.spawn(&format!("vrrpd --interface ens192 --vrid 51 --vip 10.0.1.100 --priority {priority}"));
@@ -61,6 +63,31 @@ impl Site {
     /// Opens one connection to each server of an `rr` service.
     pub(crate) fn idle_connections(&self) -> [TcpStream; 2] {
         self.client.on_net(|| [connect(), connect()].map(|stream| stream.expect("a connection")))
+    }
+
+    /// Sends the clients that `connect` starts to the first server.
+    pub(crate) fn on_first_server<T>(&self, connect: impl FnOnce() -> T) -> T {
+        self.director.ok("tcpcheck drain 10.0.0.2");
+        let clients = connect();
+        self.director.ok("tcpcheck resume 10.0.0.2");
+        clients
+    }
+
+    pub(crate) fn has_first_server(&self) -> bool {
+        self.director.read("/proc/net/ip_vs").contains("0A000001:0050")
+    }
+
+    /// Restarts tcpcheck with further options.
+    pub(crate) fn restart_daemon(&self, options: &str) -> Daemon {
+        self.daemons[0].stop(5 * SECONDS);
+        self.start_daemon(options)
+    }
+
+    pub(crate) fn start_daemon(&self, options: &str) -> Daemon {
+        let daemon = self.director.spawn(&format!("{WATCH} {options}"));
+        daemon.wait_for_line("watching", 10 * SECONDS);
+        self.director.ok("tcpcheck status");
+        daemon
     }
 
     pub(crate) fn drained_count(&self) -> usize {

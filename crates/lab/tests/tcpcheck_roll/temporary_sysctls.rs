@@ -4,26 +4,19 @@ use std::net::TcpStream;
 
 use lab::{Daemon, Host, SECONDS, pause, wait};
 
-use crate::site::{Options, ROUND_ROBIN, Site};
-use crate::{expect_exit, finish_update, sysctls};
+use crate::site::{ROUND_ROBIN, STICKY, Site};
+use crate::{expect_exit, expect_sysctls, finish_update, sysctls};
 
-const STICKY: Options = ("-s rr -p 3600", "-g");
 const ROLL: &str = "tcpcheck roll --grace 1s --settle 0 10.0.0.1 -- /etc/update";
 
+/// Restarts tcpcheck with a time that no test reaches.
 fn restart_with_reset_after(site: &Site) -> Daemon {
-    site.daemons[0].stop(5 * SECONDS);
-    let options = "--rules /etc/rules --check http://10.0.1.100/ --interval 1 --retries 1 --reset-after 5m";
-    let daemon = site.director.spawn(&format!("tcpcheck watch {options}"));
-    daemon.wait_for_line("watching", 10 * SECONDS);
-    daemon
+    site.restart_daemon("--reset-after 5m")
 }
 
 /// Fails the first server's health page, and waits until the daemon has turned both sysctls on.
 fn fail_server_with_clients(site: &Site) -> [TcpStream; 2] {
-    site.director.ok("tcpcheck drain 10.0.0.2");
-    let open = site.idle_connections();
-    site.director.ok("tcpcheck resume 10.0.0.2");
-
+    let open = site.on_first_server(|| site.idle_connections());
     site.servers[0].0.write("/run/broken", "");
     wait(20 * SECONDS, "both sysctls", || sysctls(&site.director) == "2\n2\n");
     open
@@ -97,7 +90,6 @@ fn value_that_the_admin_sets_during_a_fault_or_a_roll_stays() {
         } else {
             site.servers[0].0.ok("rm /run/broken");
         }
-        wait(30 * SECONDS, "the end of both loans", || !host.ok("ls /run/lvs").contains(".unbind\n"));
         wait(30 * SECONDS, "the admin's values", || sysctls(host) == "0\n1\n");
     }
 }
@@ -110,7 +102,6 @@ fn killed_roll_does_not_keep_the_sysctls_of_a_later_fault() {
     roll.wait_for_line("updating", 20 * SECONDS);
     roll.kill();
     finish_update(host, 0);
-    host.ok("sysctl -w net.ipv4.vs.expire_nodest_conn=0 net.ipv4.vs.expire_quiescent_template=0");
     host.ok("tcpcheck drain 10.0.0.1");
     host.ok("tcpcheck resume 10.0.0.1");
 
@@ -121,30 +112,56 @@ fn killed_roll_does_not_keep_the_sysctls_of_a_later_fault() {
 }
 
 #[test]
-fn resume_ends_the_sysctls_of_a_killed_roll() {
+fn sysctls_of_a_killed_roll_outlast_refused_commands_and_end_with_its_resume() {
     let site = Site::new(STICKY);
-    let roll = site.director.spawn(ROLL);
+    // An open connection keeps the server in the table, however long this test takes.
+    let (host, _open) = (&site.director, site.on_first_server(|| site.idle_connections()));
+    let roll = host.spawn(ROLL);
     roll.wait_for_line("updating", 20 * SECONDS);
     roll.kill();
-    finish_update(&site.director, 0);
-    assert_eq!(sysctls(&site.director), "2\n2\n");
+    finish_update(host, 0);
 
-    site.director.ok("tcpcheck resume 10.0.0.1");
+    expect_exit(&host.spawn("tcpcheck drain 10.0.0.2 --evacuate --wait 1m"), 1, &["nothing is"]);
+    expect_exit(&host.spawn("tcpcheck roll 10.0.0.2 -- true"), 1, &["nothing is updated"]);
+    host.ok("tcpcheck resume 10.0.0.2");
+    pause(40 * SECONDS);
+    assert_eq!(sysctls(host), "2\n2\n");
 
-    wait(SECONDS, "the previous values", || sysctls(&site.director) == "0\n0\n");
+    host.ok("tcpcheck resume 10.0.0.1");
+    expect_sysctls(host, "0\n0\n");
 }
 
 #[test]
-fn roll_that_is_killed_after_its_resume_leaves_no_sysctl() {
+fn sysctls_are_off_while_a_roll_watches_its_resumed_server() {
     let site = Site::new(STICKY);
-    let roll = site.director.spawn("tcpcheck roll --grace 1s --settle 1m 10.0.0.1 -- true");
+    let roll = site.director.spawn("tcpcheck roll --grace 1s --settle 10m 10.0.0.1 -- true");
     roll.wait_for_line("watching", 20 * SECONDS);
-    pause(3 * SECONDS);
-    assert_eq!(sysctls(&site.director), "2\n2\n");
 
-    roll.kill();
+    expect_sysctls(&site.director, "0\n0\n");
+    assert!(roll.running(), "{}", roll.log());
+}
 
-    wait(5 * SECONDS, "the previous values", || sysctls(&site.director) == "0\n0\n");
+#[test]
+fn full_or_read_only_run_leaves_no_sysctl_on() {
+    for damage in ["mount -o remount,size=1m /run; cat /dev/zero >/run/full", "mount -o bind,ro /run /run"] {
+        let site = Site::new(STICKY);
+        let (host, _open) = (&site.director, site.on_first_server(|| site.idle_connections()));
+        host.sh(damage);
+        assert_ne!(host.sh("echo text >/run/lvs/new").status, 0, "{damage}");
+
+        // The fault outlasts the default time, which ends with the server's removal.
+        site.servers[0].0.write("/run/broken", "");
+        expect_sysctls(host, "2\n2\n");
+        wait(60 * SECONDS, "the removal", || !site.has_first_server());
+        expect_sysctls(host, "0\n0\n");
+
+        site.servers[0].0.ok("rm /run/broken");
+        wait(20 * SECONDS, "the recovery", || site.has_first_server());
+        for command in ["tcpcheck roll 10.0.0.2 -- true", "tcpcheck drain 10.0.0.2 --evacuate --wait 1m"] {
+            expect_exit(&host.spawn(command), 1, &["is not done"]);
+            expect_sysctls(host, "0\n0\n");
+        }
+    }
 }
 
 #[test]

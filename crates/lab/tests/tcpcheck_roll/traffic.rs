@@ -7,7 +7,7 @@ use lab::{SECONDS, Signal, pause, wait};
 
 use crate::site::{Options, ROUND_ROBIN, Site, start_director};
 use crate::web::{browse, get, start_nginx};
-use crate::{expect_exit, finish_update, sysctls};
+use crate::{expect_exit, expect_sysctls, finish_update};
 
 const ROLL: &str = "tcpcheck roll --settle 1s 10.0.0.1 10.0.0.2";
 
@@ -39,7 +39,7 @@ fn assert_lossless(options: Options) {
     assert!(director.ok("tcpcheck status --json").contains("connection refused"), "no server went down");
     director.ok("ipvsctl diff /etc/rules");
     assert_eq!(director.ok("ipvsadm -Sn").matches("-w 1").count(), 2);
-    assert_eq!(sysctls(&director), "0\n0\n");
+    expect_sysctls(&director, "0\n0\n");
 }
 
 #[test]
@@ -135,6 +135,8 @@ fn a_roll_finishes_after_a_release_and_a_failback_despite_vanished_clients() {
 #[test]
 fn a_roll_can_be_repeated_after_ctrl_c_at_each_step() {
     let site = Site::new(ROUND_ROBIN);
+    // With resets, the open connection of a drained server would keep a sysctl on.
+    let _daemon = site.restart_daemon("--reset-after never");
     let (host, _open) = (&site.director, site.idle_connections());
     host.ok("mkfifo /run/keys");
     let on_terminal = "SHELL=/bin/bash exec script -qec \"$0\" /dev/null <>/run/keys";
@@ -150,7 +152,8 @@ fn a_roll_can_be_repeated_after_ctrl_c_at_each_step() {
         shell.wait_for_line(step, 10 * SECONDS);
         host.sh("printf '\\3' >/run/keys");
         expect_exit(&shell, 130, &["SIGINT", "remaining: 10.0.0.1 10.0.0.2"]);
-        assert_eq!((site.drained_count(), sysctls(host).as_str()), (drained, "0\n0\n"), "{step}");
+        assert_eq!(site.drained_count(), drained, "{step}");
+        expect_sysctls(host, "0\n0\n");
         site.servers[0].0.ok("rm -f /run/broken");
         host.ok(&format!("{ROLL} --grace 1s -- true"));
         assert_eq!(site.drained_count(), 0);
