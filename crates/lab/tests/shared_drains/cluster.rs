@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io::Read;
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, SocketAddr, TcpStream, UdpSocket};
 
 use lab::fixtures::readme_setup::{RESET_OPTION, RULES_FILE, SHARE_OPTION};
 use lab::fixtures::units;
@@ -223,6 +223,18 @@ impl Network {
             socket.recv(&mut name)?;
             Ok(String::from_utf8_lossy(&name).into_owned())
         })
+    }
+
+    /// Opens a connection from each client to this port of the VIP.
+    pub(crate) fn connect(&self, port: u16) -> Vec<TcpStream> {
+        let service = SocketAddr::new(VIP.parse().expect("an address"), port);
+        let connect = |client: &str| {
+            let stream = self.ports.bind(client.parse().expect("an address"), Type::STREAM)?;
+            stream.connect_timeout(&service.into(), 2 * SECONDS)?;
+            stream.set_read_timeout(Some(10 * SECONDS))?;
+            std::io::Result::Ok(stream.into())
+        };
+        self.client.on_net(|| CLIENTS.map(|client| connect(client).expect("a connection")).into())
     }
 
     fn for_each_client(&self, request: impl Fn(IpAddr) -> std::io::Result<String> + Sync) -> Vec<String> {

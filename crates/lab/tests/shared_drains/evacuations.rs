@@ -95,6 +95,18 @@ fn backup_that_waits_for_the_master_takes_over_when_that_dies() {
 }
 
 #[test]
+fn backup_without_vrrpd_refuses_because_the_master_still_has_clients() {
+    let network = Network::new();
+    let [master, backup] = network.pair(&Files::plain());
+    backup.daemons[1].stop(10 * SECONDS);
+
+    let output = backup.host.run_for(&evacuation(1), 60 * SECONDS);
+
+    assert!(output.status == 1 && output.stderr.contains("evacuate on the master"), "{output}");
+    assert_eq!([master.drains(), backup.drains()], [[""; 0]; 2]);
+}
+
+#[test]
 fn dead_last_server_of_a_service_is_evacuated_on_each_director_in_turn() {
     let network = Network::new();
     let server = "real_server 10.0.0.4 80 {\nTCP_CHECK {\n}\n}";

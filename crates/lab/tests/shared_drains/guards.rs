@@ -152,14 +152,16 @@ fn running_pair_adopts_the_option_by_a_reload_and_combines_its_drains() {
     assert!(!pair[1].host.ok("vrrpd status").contains("shared drains"));
 }
 
-/// With `LVS_LAB_RELEASED=DIRECTORY`, the director without the option runs the daemons of that release.
+/// With `LVS_LAB_RELEASED=DIRECTORY`, the director without the option runs the programs of that release.
 #[test]
 fn director_without_the_option_is_named_in_both_roles_and_stays_as_it_is() {
     let network = Network::new();
     let new = Director::boot(&network.lab, 101, &Files::plain()).start();
     new.wait_for_vip();
     let mut old = Director::boot(&network.lab, 102, &Files::plain().without_option());
-    match std::env::var_os("LVS_LAB_RELEASED").map(PathBuf::from) {
+    let release = std::env::var_os("LVS_LAB_RELEASED").map(PathBuf::from);
+    let old_commands = release.as_ref().map(|path| format!("{}/", path.display())).unwrap_or_default();
+    match release {
         Some(release) => {
             old.daemons = units::DIRECTOR.map(|unit| units::start_from(&release, &old.host, unit)).into();
         }
@@ -180,7 +182,7 @@ fn director_without_the_option_is_named_in_both_roles_and_stays_as_it_is() {
     new.host.ok("vrrpd release --require-successor");
     new.host.ok("vrrpd resume");
     expect_warning("tcpcheck drain 10.0.0.1", 0);
-    assert_eq!(old.evacuate(2).status, 0);
+    old.host.ok(&format!("{old_commands}{}", evacuation(2)));
 
     pause(5 * SECONDS);
     assert_eq!([new.drains(), old.drains()], [["r1"], ["r2"]]);

@@ -34,6 +34,36 @@ fn plain_drain_just_after_a_failed_roll_moves_no_sticky_client() {
 }
 
 #[test]
+fn roll_beside_a_plain_drain_is_refused_and_moves_no_sticky_client() {
+    let network = Network::new();
+    let [master, backup] = network.pair(&Files::sticky());
+    let before = network.visit();
+    master.confirmed("tcpcheck drain 10.0.0.2");
+
+    let output = master.host.run(&format!("{ROLL} true"));
+
+    assert!(output.status == 1 && output.stderr.contains("10.0.0.2:80 has weight 0"), "{output}");
+    assert_eq!([master.drains(), backup.drains()], [["r2"]; 2]);
+    assert_eq!(network.visit(), before);
+}
+
+#[test]
+fn suspect_gets_no_new_clients_after_a_failed_roll() {
+    let mut network = Network::new();
+    // With so many retries, only the suspicion can take a server out.
+    let tcpcheck = format!("{} --retries 100", Files::sticky().tcpcheck);
+    let [master, _backup] = network.pair(&Files { tcpcheck, ..Files::sticky() });
+    network.expect_servers(&["r1", "r2", "r3"]);
+    assert_eq!(master.host.run(&format!("{ROLL} false")).status, 1);
+
+    network.servers[1].1.clear();
+
+    // The roll's server would otherwise keep the sysctl on for 30 s, and the suspect its weight.
+    wait(5 * SECONDS, "the suspicion", || master.host.ok("ipvsadm -Sn").contains("10.0.0.2:80 -g -w 0"));
+    assert_eq!(master.count_down(), 0);
+}
+
+#[test]
 fn idle_clients_keep_a_stopped_rolls_server_until_another_has_weight_0() {
     for update in ["exit 255", "kill -KILL $PPID"] {
         let network = Network::new();
@@ -59,7 +89,7 @@ fn failed_rolls_server_leaves_when_it_is_down_and_the_sysctl_must_end() {
     let listener = network.servers[0].0.on_net(|| TcpListener::bind("0.0.0.0:81").expect("a socket"));
     let _other = network.servers[2].0.spawn("lab server r3 81");
     let rules = "-A -t 10.0.0.100:81 -s rr\n-a -t 10.0.0.100:81 -r 10.0.0.1 -g\n";
-    let tcpcheck = Files::sticky().tcpcheck.replace(RESET_OPTION, "--reset-after 0");
+    let tcpcheck = Files::sticky().tcpcheck.replace(RESET_OPTION, "--reset-after 10m");
     let [master, _backup] =
         network.pair(&Files { rules: Files::sticky().rules + rules, tcpcheck, ..Files::sticky() });
     let _open = (network.client.on_net(|| TcpStream::connect((VIP, 81)).expect("a connection")), listener);
@@ -127,7 +157,7 @@ fn open_connection_of_a_failed_roll_does_not_make_weight_0_move_other_clients() 
     let network = Network::new();
     let listener = network.servers[0].0.on_net(|| TcpListener::bind("0.0.0.0:81").expect("a socket"));
     let _other = network.servers[2].0.spawn("lab server r3 81");
-    let rules = "-A -t 10.0.0.100:81 -s rr\n-a -t 10.0.0.100:81 -r 10.0.0.1 -g\n";
+    let rules = "-A -t 10.0.0.100:81 -s rr -p 3600\n-a -t 10.0.0.100:81 -r 10.0.0.1 -g\n";
     let pair = network.pair(&Files { rules: Files::sticky().rules + rules, ..Files::sticky() });
     let _open = (network.client.on_net(|| TcpStream::connect((VIP, 81)).expect("a connection")), listener);
     for director in &pair {
@@ -142,7 +172,7 @@ fn open_connection_of_a_failed_roll_does_not_make_weight_0_move_other_clients() 
     pair[0].host.ok("ipvsadm -e -t 10.0.0.100:80 -r 10.0.0.2 -g -w 0");
     wait(SECONDS / 2, "the end of the sysctl", || pair[0].host.read(TEMPLATE_SYSCTL) == "0\n");
 
-    assert!(pair[0].lists_first_server());
+    assert!(pair[0].host.ok("ipvsadm -Sn").contains("-r 10.0.0.1:81"));
     for (old, new) in before.iter().zip(network.visit()) {
         assert!(old == "r1" || new == *old, "{old} became {new}");
     }
