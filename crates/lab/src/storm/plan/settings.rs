@@ -139,7 +139,7 @@ pub(super) const KNOBS: &[Knob] = &[
     knob("closed", &["0", "0", "0", "0", "2000", "2000", "20000", "100000"], FIXED),
     // The directors follow the manual's fast recipe.
     knob("fast-failover", &["0", "0", "1"], FIXED),
-    // tcpcheck has `--timeout 1s --fail-open` in place of the README's `--reset-after` and `--share-drains`.
+    // tcpcheck has `--timeout 1s --fail-open`, and neither resets connections nor shares its drains.
     knob("fail-open", EVEN, FIXED),
 ];
 
@@ -347,12 +347,12 @@ impl Settings {
         if self.is_on("fast-failover") { "mh" } else { self.text("scheduler") }
     }
 
-    /// Returns true if a failed server first gets weight 0, and is removed later.
+    /// Returns true if a failed server first gets weight 0, and is removed later, which is the default with a rules file.
     pub(crate) fn has_reset_after(&self) -> bool {
         self.layout() == Layout::Rules && !self.is_on("fail-open")
     }
 
-    /// Returns true if tcpcheck has `--share-drains`, which the README gives together with `--reset-after`.
+    /// Returns true if tcpcheck has `--share-drains`, which needs resets.
     pub(crate) fn shares_drains(&self) -> bool {
         self.has_reset_after()
     }

@@ -108,7 +108,7 @@ impl Failure {
         }
         match (self.kind, ledger.site.timing(self.service).reset_after) {
             (ClientKind::New, _) => {}
-            // tcpcheck(8), "Resetting the connections of a failed server": by default, they hang until it returns.
+            // tcpcheck(8), FAILED AND DRAINED SERVERS: without resets, they hang until it returns.
             (_, None) => delays.extend([State::Down, State::Deleted]),
             // The same section: the timer does not run during a roll or for a drained server, and a restart resets it.
             (ClientKind::Pool, _) => delays.extend([State::Restart, State::Roll, State::Drained]),
@@ -190,22 +190,20 @@ impl Move<'_> {
             || self.came_at_weight_0(ledger, &[State::Zero, State::Drained, State::Down])
     }
 
-    /// doc/balancing.md: with `expire_quiescent_template`, clients leave a server that has weight 0. tcpcheck(8): a roll
-    /// and an evacuation set it for all services, and after a kill only the next roll restores it.
+    /// doc/balancing.md: with `expire_quiescent_template`, clients leave a server that has weight 0. Only the admin's
+    /// value counts, because tcpcheck keeps its own off beside such clients.
     fn came_at_weight_0(&self, ledger: &Ledger, reasons: &[State]) -> bool {
-        let setters =
-            [State::Set(Sysctl::QuiescentTemplate), State::Roll, State::Evacuation, State::KilledRoll];
         // A suspect keeps weight 0 until its next check.
         let delay = f64::from(ledger.site.timing(self.service).interval) + 1.0;
         self.visits.iter().any(|visit| {
             let period = (visit - delay, visit + VISIT_TIME);
             let is_declined = ledger.declined.is_some_and(|(server, _)| server == self.from);
             (is_declined || ledger.between(reasons, Some(self.from), period).next().is_some())
-                && ledger.between(&setters, None, period).next().is_some()
+                && ledger.between(&[State::Set(Sysctl::QuiescentTemplate)], None, period).next().is_some()
         })
     }
 
-    /// tcpcheck(8), "Resetting the connections of a failed server".
+    /// tcpcheck(8), FAILED AND DRAINED SERVERS.
     fn is_excused_by(&self, ledger: &Ledger, fault: &Span) -> bool {
         let timing = ledger.site.timing(self.service);
         if ledger.is_hang(fault) && !ledger.site.detects_hangs(self.service) {
@@ -227,7 +225,7 @@ impl Move<'_> {
         let is_removed = timing.reset_after.is_none_or(|seconds| seconds == 0)
             || length > SHORT_FAULT
             || is_repeated
-            || ledger.site.is_on("other-service")
+            || ledger.between(&[State::OtherZero], None, recent).next().is_some()
             || others.any(|other| other.server != Some(self.from));
         is_removed || self.visits.iter().any(|visit| (fault.start - VISIT_TIME..around.1).contains(visit))
     }

@@ -1,5 +1,6 @@
 //! The promises `supported` and `sysctls`.
 
+use super::ledger::Span;
 use super::{Ledger, Seconds, State};
 use crate::storm::check::{Invariant, Violation};
 use crate::storm::plan::{Director, Server, Sysctl};
@@ -53,13 +54,24 @@ impl Command {
                 });
                 ("evacuation", is_unhealthy || (is_sticky && is_in_the_way))
             }
-            Self::Roll => ("roll", is_unhealthy),
+            Self::Roll => ("roll", is_unhealthy || has_keeper_beside_roll(ledger, began)),
             // vrrpd(8), release: the other director must be able to take over.
             Self::Release => ("release", had(&[State::NoServer], None)),
         };
         let text = output.split_whitespace().collect::<Vec<_>>().join(" ");
         Invariant::Supported.require(is_excused, || format!("{name}: {text}"))
     }
+}
+
+/// Returns true if a server with weight 0 may have had sticky clients that must stay. A roll then refuses its next server.
+fn has_keeper_beside_roll(ledger: &Ledger, began: Seconds) -> bool {
+    let states = [State::Zero, State::Drained, State::OtherZero];
+    let is_keeper = |zero: &Span| {
+        // Without shared drains, the server of a failed roll has a plain drain on the other director.
+        let has_plain_drain = !ledger.site.shares_drains() && ledger.holds(&[State::LeftByRoll], zero.server);
+        zero.state != State::Drained || has_plain_drain || !ledger.holds(&[State::Moved], zero.server)
+    };
+    ledger.site.is_on("sticky") && ledger.between(&states, None, (began - 1.0, ledger.now)).any(is_keeper)
 }
 
 /// Checks a sysctl after all faults and jobs have ended.
@@ -70,10 +82,8 @@ pub(crate) fn check_sysctl(
     value: &str,
 ) -> Option<Violation> {
     let is_set = ledger.holds(&[State::Set(name)], None);
-    // tcpcheck(8), UPDATING SERVERS ONE AT A TIME: after a kill, the next roll restores them.
     // A server whose entry is unknown may still be deleted or drained.
-    let may_be_on =
-        ledger.killed_rolls.contains(&director) || ledger.holds(&[State::Lapsed, State::Unknown], None);
+    let may_be_on = ledger.holds(&[State::Lapsed, State::Unknown], None);
     let holds = if is_set { value == "1" } else { value == "0" || may_be_on };
     let subject = if is_set { "the admin's value is lost" } else { "a temporary value stays" };
     Invariant::Sysctls.require(holds, || format!("{subject}: {name} is {value} on {director}"))

@@ -1,7 +1,5 @@
 //! What the admin has ordered, and what has happened to each server and when.
 
-use std::collections::BTreeSet;
-
 use crate::storm::plan::{Director, JobSite, Server, Sysctl, Weights};
 
 /// The time since the start of a run.
@@ -46,10 +44,6 @@ pub(crate) enum State {
     NoServer,
     /// A roll is running.
     Roll,
-    /// An evacuation is running.
-    Evacuation,
-    /// A roll has been killed, and has left its sysctls on.
-    KilledRoll,
     /// A daemon or a director is being restarted.
     Restart,
     /// A VIP is moving, or a director is released.
@@ -81,8 +75,6 @@ pub(crate) struct Ledger {
     pub(crate) other_table: Weights,
     /// A drain of the last server, and the only director on which the admin has typed it.
     pub(crate) declined: Option<(Server, Director)>,
-    /// The directors on which the last roll was killed.
-    pub(crate) killed_rolls: BTreeSet<Director>,
     spans: Vec<Span>,
 }
 
@@ -96,7 +88,6 @@ impl Ledger {
             other_table: table.clone(),
             table,
             declined: None,
-            killed_rolls: BTreeSet::new(),
             spans: Vec::new(),
         }
     }

@@ -63,10 +63,19 @@ fn brief_fault_moves_nobody_even_beside_a_dead_server() {
 }
 
 #[test]
-fn plain_drain_moves_clients_only_while_a_roll_runs() {
-    let ledger = ledger(&[(State::Roll, None, 50.0, 30.0), (State::Drained, Some(S1), 60.0, FOREVER)]);
-    assert!(may_move(&ledger, 70.0));
-    assert!(!may_move(&ledger, 100.0));
+fn plain_drain_moves_clients_only_with_the_admins_sysctl() {
+    let drain = (State::Drained, Some(S1), 60.0, FOREVER);
+    let with_sysctl = ledger(&[(State::Set(Sysctl::QuiescentTemplate), None, 50.0, 30.0), drain]);
+    assert!(may_move(&with_sysctl, 70.0));
+    assert!(!may_move(&with_sysctl, 100.0));
+    assert!(!may_move(&ledger(&[(State::Roll, None, 50.0, 30.0), drain]), 70.0));
+}
+
+#[test]
+fn another_programs_service_excuses_a_move_only_with_weight_0() {
+    let (zero, fault) = ((State::OtherZero, Some(S2), 50.0, FOREVER), (State::Down, Some(S1), 100.0, 10.0));
+    assert!(may_move(&ledger_of("other-service=1", &[zero, fault]), 150.0));
+    assert!(!may_move(&ledger_of("other-service=1", &[fault]), 150.0));
 }
 
 #[test]
@@ -202,10 +211,18 @@ fn evacuation_may_be_refused_only_for_another_server_with_weight_0() {
 }
 
 #[test]
-fn killed_roll_excuses_a_sysctl_only_on_its_director() {
-    let mut ledger = ledger(&[(State::Set(Sysctl::QuiescentTemplate), None, 0.0, FOREVER)]);
-    ledger.killed_rolls.insert(D1);
-    assert_eq!(check_sysctl(&ledger, D1, Sysctl::NodestConn, "1"), None);
-    assert!(check_sysctl(&ledger, D2, Sysctl::NodestConn, "1").is_some());
+fn roll_may_be_refused_only_beside_a_plain_drain_on_a_sticky_site() {
+    let [drained, moved] = [State::Drained, State::Moved].map(|state| (state, Some(S2), 100.0, FOREVER));
+    let may_fail = |ledger: Ledger| Command::Roll.check_failure(&ledger, 199.0, "refused").is_none();
+    assert!(may_fail(ledger(&[drained])));
+    assert!(!may_fail(ledger(&[drained, moved])));
+    assert!(!may_fail(ledger_of("sticky=0", &[drained])));
+}
+
+#[test]
+fn only_the_admins_sysctl_stays_on() {
+    let ledger = ledger(&[(State::Set(Sysctl::QuiescentTemplate), None, 0.0, FOREVER)]);
+    assert_eq!(check_sysctl(&ledger, D1, Sysctl::QuiescentTemplate, "1"), None);
+    assert!(check_sysctl(&ledger, D2, Sysctl::NodestConn, "2").is_some());
     assert!(check_sysctl(&ledger, D1, Sysctl::QuiescentTemplate, "0").is_some());
 }

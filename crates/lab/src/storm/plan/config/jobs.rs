@@ -56,7 +56,10 @@ pub(crate) fn options(site: &JobSite, director: Director, program: Program) -> S
     if program == Program::Vrrpd {
         options.push(only_if(site.is_on("follow-checks"), "--follow-checks"));
     } else {
-        options.extend(site.common_timing().reset_after.map(|seconds| format!("--reset-after {seconds}s")));
+        options.push(match site.common_timing().reset_after {
+            Some(seconds) => format!("--reset-after {seconds}s"),
+            None => only_if(site.has_rules(), "--reset-after never"),
+        });
         options.extend(site.services().into_iter().flat_map(|service| own_options(site, service)));
         options.push(suspect_option(site));
         options.push(only_if(site.shares_drains(), "--share-drains"));

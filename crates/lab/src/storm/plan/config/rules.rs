@@ -2,9 +2,7 @@
 
 use super::{PERSISTENCE_TIMEOUT, lines, only_if};
 use crate::fixtures::manual::between;
-use crate::fixtures::readme_setup::{
-    FAIL_OPEN_OPTIONS, FAST_SERVICE, RESET_OPTION, SHARE_OPTION, fast_options,
-};
+use crate::fixtures::readme_setup::{FAIL_OPEN_OPTIONS, FAST_SERVICE, SHARE_OPTION, fast_options};
 use crate::storm::plan::topology::NIC;
 use crate::storm::plan::{Corruption, Director, Instance, Settings};
 
@@ -48,11 +46,11 @@ pub(crate) fn vrrpd_options(settings: &Settings, director: Director) -> String {
 }
 
 pub(crate) fn check_options(settings: &Settings) -> String {
+    let without_resets = if settings.is_on("fast-failover") { "--quiescent" } else { "--reset-after never" };
     format!(
-        "{}{}--interval 1s {}{}",
+        "{}--interval 1s{}{}",
         only_if(settings.is_on("twins"), "--via vip "),
-        only_if(settings.is_on("fast-failover") && !settings.has_reset_after(), "--quiescent "),
-        if settings.has_reset_after() { RESET_OPTION } else { FAIL_OPEN_OPTIONS },
+        only_if(!settings.has_reset_after(), format!(" {without_resets} {FAIL_OPEN_OPTIONS}")),
         only_if(settings.shares_drains(), format!(" {SHARE_OPTION}")),
     )
 }

@@ -109,7 +109,6 @@ impl Site {
         }
         self.end_manual_edit(server);
         self.set(&[State::Drained, State::Moved], server, true);
-        let running = self.begin(&[State::Evacuation], None);
 
         // Each master must evacuate its own clients.
         let line = format!("tcpcheck drain {} --evacuate --wait 5m", address(server));
@@ -122,7 +121,6 @@ impl Site {
                 has_succeeded = has_succeeded && self.run(director, kind, &line).await;
             }
         }
-        self.end(&running);
 
         if has_succeeded {
             self.set(&[State::Evacuated], server, true);
@@ -190,13 +188,6 @@ impl Site {
         let has_updated = self.serve_updates(&host, &roll, end, &servers).await;
         let result = self.finish(master, &roll).await;
 
-        if has_updated {
-            let mut ledger = self.record();
-            ledger.killed_rolls.remove(&master);
-            ledger.killed_rolls.extend((end == RollEnd::Killed).then_some(master));
-            let has_killed_roll = !ledger.killed_rolls.is_empty();
-            ledger.set(State::KilledRoll, None, has_killed_roll);
-        }
         self.end(&running);
         let is_planned_failure = has_updated && end != RollEnd::Succeeds;
         if let (Err(output), false) = (&result, is_planned_failure) {

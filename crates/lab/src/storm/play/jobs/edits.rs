@@ -92,7 +92,7 @@ impl Site {
         self.stop_server(server, time, time > LONGEST_RESTART);
         self.sleep(time).await;
 
-        // tcpcheck(8), "The running table": without `--reset-after`, a server that has left to free its sticky clients or
+        // tcpcheck(8), "The running table": without resets, a server that has left to free its sticky clients or
         // UDP flows returns only when a check passes, and a script with the original ipvsadm must wait for that.
         let may_have_left = self.settings.has_rules()
             && !self.settings.has_reset_after()

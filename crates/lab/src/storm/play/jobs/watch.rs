@@ -7,7 +7,7 @@ use crate::storm::check::jobs::{Seconds, State, check_history, check_intent, che
 use crate::storm::plan::{Instance, Sysctl};
 
 const TABLE_INTERVAL: Seconds = 2.0;
-/// A violation counts if this many consecutive observations show it. tcpcheck(8) lets a server with weight 0 leave for 3 seconds.
+/// A violation counts if this many consecutive observations show it. tcpcheck(8) lets a server with weight 0 leave for a moment.
 const REPETITIONS: u32 = 3;
 /// The time that a run waits after its last change, in addition to that which the promises allow.
 pub(super) const OBSERVATION_TIME: Seconds = (TABLE_INTERVAL + 0.4) * (REPETITIONS + 1) as Seconds;
