@@ -105,7 +105,7 @@ fn configure(director: &Host, recipe: &str, vips: &BTreeSet<IpAddr>) {
         }
     }
     director.ok("ipvsctl save");
-    let mut tcpcheck = vec!["--rules /etc/lvs/rules --via vip --interval 1s --reset-after 30s"];
+    let mut tcpcheck = vec!["--rules /etc/lvs/rules --via vip --interval 1s"];
     tcpcheck.extend(quoted(&options));
     let vips = Vec::from_iter(vips.iter().map(|vip| format!("--vip {vip}"))).join(" ");
     let vrrpd = format!("--interface ens192 --vrid 51 {vips} --nopreempt --follow-checks --sync-connections");

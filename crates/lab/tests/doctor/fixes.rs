@@ -54,14 +54,7 @@ fn fixes_of_the_rules_and_the_table() {
         (format!("echo '--oops' >>{RULES}"), "config-invalid", RESTORE_RULES),
         (format!("sed -i 's/-w 1/-w 2/' {RULES}"), "config-changed", "false"),
         (format!("echo '# web' >>{RULES}; ipvsctl -e {server} -w 3"), "unsaved-changes", KEEP_UNSAVED),
-        (
-            format!(
-                "grep -q '# web' {RULES} && echo '-E -t 10.0.0.100:80 -s sh' >>{RULES} && echo '-e {server} -w 0' >>{RULES} && tcpcheck reload"
-            ),
-            "no-fallback",
-            RESTORE_RULES,
-        ),
-        ("tcpcheck drain 10.0.0.12".to_owned(), "drained", "false"),
+        (format!("grep -q '# web' {RULES} && tcpcheck drain 10.0.0.12"), "drained", "false"),
     ] {
         cluster.sh("d1", &cause);
         fix_ends_finding(&cluster, code, editor);

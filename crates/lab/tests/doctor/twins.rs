@@ -4,7 +4,7 @@ use lab::fixtures::doctor_cluster::{
     DoctorCluster, Fault, Topology, assert_healthy, report, wait_for_report,
 };
 use lab::fixtures::units;
-use lab::{SECONDS, pause};
+use lab::{SECONDS, pause, wait};
 use serde_json::Value;
 
 /// Replaces the keepalived.conf with rules and options. The health page has a port of its own, so it can fail alone.
@@ -194,21 +194,22 @@ fn reverse_path_filter_is_noted_once_it_drops_clients() {
 #[test]
 fn kernels_that_hash_differently_are_noted_until_the_advice_is_followed() {
     let cluster = twins();
-    let add_again =
-        |host, server| cluster.sh(host, &format!("tcpcheck drain {server} --now\ntcpcheck resume {server}"));
     let checksum = |host| cluster.host(host).ok("ipvsctl hash-check");
-    cluster.sh("d1 d2", "ipvsctl -E -t 10.0.0.100:80 -s sh");
-    add_again("d1", "10.0.0.11");
-    add_again("d2", "10.0.0.12");
+    cluster.sh("d1 d2", "ipvsctl -E -t 10.0.0.100:80 -s sh\ntcpcheck status");
+    // A running daemon would sort the servers, but a restart keeps their order.
+    let server = "-t 10.0.0.100:80 -r 10.0.0.11";
+    let reorder = format!("stop tcpcheck; ipvsadm -d {server}; ipvsadm -a {server} -g; start_tcpcheck");
+    cluster.sh("d1", &with_units(&reorder));
+    wait(10 * SECONDS, "the daemon", || cluster.host("d1").run("tcpcheck status").status == 0);
     assert_ne!(checksum("d1"), checksum("d2"));
 
     let found = cluster.compare();
     assert_eq!(found["notes"][0]["code"], "service-differs", "{found}");
     let fix = found["notes"][0]["fix"].as_str().unwrap();
-    assert!(fix.starts_with("use the scheduler mh") && fix.contains("; or on d2"), "{fix}");
+    assert!(fix.starts_with("use the scheduler mh") && fix.contains("; or on each director"), "{fix}");
 
-    for server in fix.split_once("in this order: ").unwrap().1.split(' ') {
-        add_again("d2", server);
+    for command in fix.split('\'').skip(1).step_by(2) {
+        cluster.sh("d1 d2", command);
     }
     assert_eq!(checksum("d1"), checksum("d2"));
     let repaired = cluster.compare();

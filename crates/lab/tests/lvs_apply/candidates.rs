@@ -181,12 +181,7 @@ fn setting_of_one_service_is_named_and_must_have_its_service() {
     edit(host, CANDIDATES[1], ":81=8s", ":80=8s --timeout 10.0.0.111:80/tcp=9s");
     leaves_etc_alone(host, || cluster.leaves_alone(BOTH_CANDIDATES, "invalid"));
 
-    edit(
-        host,
-        CANDIDATES[1],
-        "--timeout 10.0.0.111:80/tcp=9s",
-        "--reset-after 30s --reset-after 10.0.0.111:80=0",
-    );
+    edit(host, CANDIDATES[1], "--timeout 10.0.0.111:80/tcp=9s", "--reset-after 10.0.0.111:80=0");
     lvs_apply(host, BOTH_CANDIDATES, "applied")
         .lists("changes", &["--reset-after of 10.0.0.111:80 unset to 0"]);
     let options = host.tcpcheck_status().compared.expect("the compared options").check_options;

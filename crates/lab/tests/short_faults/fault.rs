@@ -1,4 +1,4 @@
-//! The faults. Each ends by itself, well within the time of the recommended `--reset-after`.
+//! The faults. Each ends by itself, well within the default time of `--reset-after`.
 
 use std::time::Duration;
 
