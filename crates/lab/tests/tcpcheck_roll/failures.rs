@@ -132,7 +132,8 @@ fn a_failed_roll_is_repeated_from_the_failed_server_even_after_a_restart() {
     finish_update(host, 0);
     expect_exit(&roll, 1, &["connection refused", "remaining: 10.0.0.2 10.0.0.1", "stays drained"]);
     expect_sysctls(host, "0\n0\n");
-    assert!(!director.table().contains("10.0.0.2"), "persistent clients would return to the failed server");
+    // With weight 0, persistent clients would return to the failed server.
+    director.expect(&[1]);
 
     let _second = director.serve(1002);
     assert!(host.ok(&format!("{ROLL} true")).contains("tcpcheck resume 10.0.0.2"));
