@@ -18,7 +18,7 @@ pub(crate) fn of_event(monitor: &Monitor, event: &Event) -> Vec<String> {
         EventKind::QuorumGained | EventKind::QuorumLost(_) => {
             let service = service_names::service(vs);
             // The quorum that a virtual server starts with removes no sorry server.
-            let was_needed = !gained || monitor.checks().any(|check| check.attempts.last().is_some());
+            let was_needed = !gained || monitor.checks.iter().any(|check| check.attempts.last().is_some());
             let sorry = vs
                 .sorry
                 .iter()

@@ -36,7 +36,7 @@ pub(crate) fn metrics(monitor: &Monitor, status: &Status, is_unsaved: Option<boo
     let suspected = |s: &Server| s.suspected.is_some().into();
     servers("tcpcheck_server_suspected", "1 if new clients are diverted from the real server.", suspected);
     out.family("tcpcheck_tries_total", Kind::Counter, "Check attempts since startup.");
-    for (result, n) in [("passed", monitor.latencies().count()), ("failed", monitor.failures())] {
+    for (result, n) in [("passed", monitor.checks.latencies.count()), ("failed", monitor.checks.failures)] {
         out.sample("tcpcheck_tries_total", &Labels::default().with("result", result), n);
     }
     out.single("tcpcheck_in_flight", Kind::Gauge, "Check attempts in progress.", status.in_flight);
@@ -44,7 +44,7 @@ pub(crate) fn metrics(monitor: &Monitor, status: &Status, is_unsaved: Option<boo
         let help = "1 if the running table has changes that the rules file lacks.";
         out.single("tcpcheck_table_unsaved", Kind::Gauge, help, u8::from(is_unsaved));
     }
-    latencies(&mut out, monitor.latencies());
+    latencies(&mut out, &monitor.checks.latencies);
     status.notify.write_metrics("tcpcheck", &mut out);
     out.text()
 }

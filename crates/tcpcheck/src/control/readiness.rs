@@ -13,7 +13,7 @@ pub(crate) fn respond(monitor: &Monitor, selected: Drained, since: Option<Time>)
     for (id, vs, server) in servers(monitor.config()).filter(|(_, _, s)| selected.selects(*s.endpoint)) {
         let obstacle = match since {
             // No check runs here until the VIP arrives, so the server's state cannot change.
-            _ if monitor.is_suspended(id.vs) => None,
+            _ if monitor.checks.is_suspended(id.vs) => None,
             Some(since) => pending_check(monitor, id, since),
             None => why_idle(monitor, id).map(str::to_owned),
         };

@@ -84,7 +84,7 @@ pub(crate) fn failure(reason: &Reason) -> Health {
 pub(crate) fn running_services(monitor: &Monitor, now: Time) -> RunningServices {
     let drains = monitor.drains();
     let mut services = describe(monitor.config(), drains);
-    for check in monitor.checks() {
+    for check in monitor.checks.iter() {
         add_check(&mut services, &check.key, &check.servers, &health_of(check));
     }
     for (vs, service) in services.iter_mut().enumerate() {

@@ -25,7 +25,7 @@ pub(crate) fn snapshot(
     for (index, state) in (0..).zip(monitor.services()) {
         services.push(service(monitor, index, state, trusted, now));
     }
-    Status { checks: monitor.checks().count(), in_flight, limit, services, ..Status::default() }
+    Status { checks: monitor.checks.iter().count(), in_flight, limit, services, ..Status::default() }
 }
 
 fn service(monitor: &Monitor, index: u32, state: &MonitoredService, trusted: bool, now: Time) -> Service {

@@ -16,6 +16,7 @@ use crate::allowed_scripts::Programs;
 use crate::checks::outcome::{Outcome, Reason};
 use crate::config::via_vip::all_vips;
 use crate::engine::{Engine, Finished};
+use crate::monitor::check::provisional_checks::ProvenCommands;
 use crate::monitor::effects::OutcomeEffects;
 use crate::monitor::{EngineCommand, Monitor, NextConfig};
 use crate::passive::detector::Detector;
@@ -28,6 +29,7 @@ pub(super) struct Checks {
     passive: Option<Detector>,
     patient: PatientChecks,
     programs: Arc<Programs>,
+    proven: ProvenCommands,
     /// The random seed that spreads the first attempts.
     seed: u64,
     /// These limit the log lines about a shortage of descriptors, checks that could not run, and excused failures.
@@ -39,7 +41,7 @@ pub(super) struct Checks {
 impl Checks {
     /// Prepares the monitor's checks without starting them.
     pub(super) fn new(monitor: &Monitor, args: &WatchArgs, seed: u64) -> io::Result<Self> {
-        let mut engine = Engine::new(monitor.checks().count())?;
+        let mut engine = Engine::new(monitor.checks.iter().count())?;
         engine.set_bird_socket(args.bird_socket.as_deref());
         configure_engine(&mut engine, monitor, args);
 
@@ -49,6 +51,7 @@ impl Checks {
             passive: has_suspicion.then(|| Detector::new(args.announce.is_some())),
             patient: PatientChecks::default(),
             programs: Arc::default(),
+            proven: ProvenCommands::default(),
             seed,
             shortage_log: RateLimiter::default(),
             inconclusive_log: RateLimiter::default(),
@@ -72,7 +75,7 @@ impl Checks {
             match command {
                 EngineCommand::Stop(check) => self.engine.stop(check),
                 EngineCommand::Start(check, due) => {
-                    if let Some(c) = monitor.check(check) {
+                    if let Some(c) = monitor.checks.get(check) {
                         self.engine.set_task(check, Arc::clone(&c.key.task), c.state.timeout());
                         self.engine.schedule(check, due);
                     }
@@ -118,11 +121,12 @@ impl Checks {
             return false;
         }
 
-        let dial = monitor.check(ended.check).and_then(|check| check.key.task.dial());
+        let dial = monitor.checks.get(ended.check).and_then(|check| check.key.task.dial());
         if let Some(source) = dial.and_then(|dial| dial.source.as_deref()) {
             ended.outcome = excuse_missing_source(ended.outcome, source);
         }
-        ended.outcome = monitor.excuse_broken_command(ended.check, ended.outcome, &self.programs);
+        ended.outcome =
+            self.proven.excuse_broken_command(monitor, ended.check, ended.outcome, &self.programs);
         self.log(&ended, monitor);
 
         let OutcomeEffects { next_attempt, standby_starts, probe_warnings } =
@@ -140,7 +144,7 @@ impl Checks {
 
     /// Logs an attempt that is inconclusive or excused, or with `log_all_failures` one that fails while its server is up.
     fn log(&mut self, ended: &Finished, monitor: &Monitor) {
-        let Some(check) = monitor.check(ended.check) else { return };
+        let Some(check) = monitor.checks.get(ended.check) else { return };
         match (&ended.outcome, &check.excused) {
             (Outcome::Fail(why), _) if check.key.log_all_failures && check.state.is_up() => {
                 log::info!("{}: {} failed: {why}", monitor.server_of(check), check.key.task);
@@ -161,8 +165,8 @@ impl Checks {
 fn configure_engine(engine: &mut Engine, monitor: &Monitor, args: &WatchArgs) {
     engine.waits.set_limit(monitor.shortest_suspect_after());
     engine.set_vips(all_vips(monitor.config()));
-    engine.set_files(&monitor.files(), args.compatibility());
-    engine.set_bfd_sessions(&monitor.bfd_sessions());
+    engine.set_files(&monitor.checks.files(), args.compatibility());
+    engine.set_bfd_sessions(&monitor.checks.bfd_sessions());
 }
 
 /// Makes a failure inconclusive if this host cannot use the check's source address, interface or mark. A backup lacks a

@@ -276,7 +276,7 @@ impl Daemon {
         }
         memory::trim();
         memory::drop_code_pages();
-        let (checks, services) = (self.monitor.checks().count(), self.monitor.all_keys().count());
+        let (checks, services) = (self.monitor.checks.iter().count(), self.monitor.all_keys().count());
         log::info!("watching {} with {}", pluralize(services, "service"), pluralize(checks, "check"));
         self.runtime.systemd.ready();
         self.update_systemd();

@@ -14,9 +14,11 @@ mod state;
 
 pub(crate) use crate::monitor::lifecycle::initial_state::{EngineCommand, SavedState};
 pub(crate) use crate::monitor::lifecycle::reload_carry_over::{CurrentConfig, NextConfig};
+pub(crate) use check::check_set::CheckSet;
+pub(crate) use check::monitored_check::MonitoredCheck;
 pub(crate) use server::real_server::MonitoredServer;
 pub(crate) use service::virtual_server::MonitoredService;
-pub(crate) use state::{Monitor, MonitoredCheck};
+pub(crate) use state::Monitor;
 
 #[cfg(test)]
 pub(crate) mod tests;

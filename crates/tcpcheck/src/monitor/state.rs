@@ -1,64 +1,25 @@
 //! The monitor's data: its checks and virtual servers, with their accessors.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use lvs_core::conf::Config;
-use lvs_core::conf::model::{BfdSession, TrackFile};
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::text::pluralize;
 use lvs_core::time::Time;
-use smallvec::SmallVec;
 
-use crate::checks::Task;
-use crate::checks::attempt_history::AttemptHistory;
-use crate::checks::latency_histogram::Histogram;
-use crate::checks::outcome::{Reason, RequestedWeight};
-use crate::checks::response_times::ResponseTimes;
-use crate::checks::up_down_state::CheckState;
-use crate::checks::via_vip::VipTrust;
-use crate::config::build_checks::{CheckKey, ServerId};
+use crate::config::build_checks::ServerId;
 use crate::config::options::{FailurePolicy, Options};
 use crate::config::server_order::ServerOrder;
 use crate::config::service_names::name;
 use crate::config::zero_weight::StickyClients;
 use crate::drain::drain_list::DrainList;
-use crate::monitor::check::attempts::Attempts;
-use crate::monitor::check::provisional_checks::SameCheck;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::server::slow_start;
 use crate::monitor::service::deferred_mh_services::DeferredServices;
 use crate::monitor::service::services::Services;
+use crate::monitor::{CheckSet, MonitoredCheck};
 use crate::monitor::{MonitoredServer, MonitoredService};
-
-/// A health check with its current state and counters.
-#[derive(Debug)]
-pub(crate) struct MonitoredCheck {
-    /// The check's type, parameters and schedule.
-    pub key: CheckKey,
-    /// The real servers that use this check.
-    pub servers: SmallVec<[ServerId; 1]>,
-    /// True for a standby that does not run, because its `--via vip` probe passes.
-    pub is_idle: bool,
-    /// For a `--via vip` probe that may be ignored: whether its server normally accepts it.
-    pub(super) vip_trust: VipTrust,
-    /// The up/down state machine.
-    pub state: CheckState,
-    /// What the past attempts have shown.
-    pub attempts: Attempts,
-    /// Why the latest attempt failed, if it was counted as passed.
-    pub excused: Option<Box<Reason>>,
-    /// The weight requested by the last passed attempt (`misc_dynamic`, FILE_CHECK).
-    pub(super) weight: Option<RequestedWeight>,
-    /// Why the last fast probe failed, until a probe or an attempt passes.
-    pub(super) suspicion: Option<Box<Reason>>,
-    /// True if another server responded while that probe failed, which shows that this director was not cut off.
-    pub(super) has_witness: bool,
-    /// Limits the fast probes that the attempts start.
-    pub(super) history: AttemptHistory,
-    /// Present only if a service of the check has `--suspect-after`.
-    pub(super) response_times: Option<Box<ResponseTimes>>,
-}
 
 /// Tracks the health of all real servers.
 #[derive(Default)]
@@ -67,8 +28,7 @@ pub(crate) struct Monitor {
     pub(super) options: Options,
     pub(super) order: Arc<ServerOrder>,
     pub(super) services: Services,
-    /// The checks, indexed by number. A removed check leaves `None`.
-    pub(super) checks: Vec<Option<MonitoredCheck>>,
+    pub checks: CheckSet,
     /// When the latest attempt of any check has finished.
     pub(super) last_outcome_at: Time,
     pub(super) drains: DrainList,
@@ -85,13 +45,6 @@ pub(crate) struct Monitor {
     /// The events that the next `settle` returns.
     pub(super) events: Vec<Event>,
     pub(super) slow_starts: slow_start::SlowStarts,
-    pub(super) latencies: Histogram,
-    /// The number of failed attempts since startup, including those of removed checks.
-    pub(super) failures: u64,
-    /// The provisional checks that have passed.
-    pub(super) proven: BTreeSet<SameCheck>,
-    /// Virtual servers whose checks are suspended.
-    pub(super) suspended: BTreeSet<u32>,
     pub(super) deferred: DeferredServices,
 }
 
@@ -135,22 +88,12 @@ impl Monitor {
 
     /// Returns the state of a real server.
     pub(crate) fn server(&self, id: ServerId) -> &MonitoredServer {
-        self.services[id.vs].server(id.rs)
+        self.services.server(id)
     }
 
     /// Returns the order in which real servers are added to the table.
     pub(crate) fn order(&self) -> &Arc<ServerOrder> {
         &self.order
-    }
-
-    /// Returns the latency histogram of passed attempts.
-    pub(crate) fn latencies(&self) -> &Histogram {
-        &self.latencies
-    }
-
-    /// Returns the number of failed attempts since startup.
-    pub(crate) fn failures(&self) -> u64 {
-        self.failures
     }
 
     /// Iterates over all configured IPVS services.
@@ -161,47 +104,6 @@ impl Monitor {
     /// Iterates over the services that the next table update removes.
     pub(crate) fn leaving(&self) -> impl Iterator<Item = ServiceKey> {
         self.gone.iter().copied()
-    }
-
-    /// Returns the check with this number, unless it has been removed.
-    pub(crate) fn check(&self, check: u32) -> Option<&MonitoredCheck> {
-        self.checks.get(check as usize)?.as_ref()
-    }
-
-    pub(crate) fn checks(&self) -> impl Iterator<Item = &MonitoredCheck> {
-        self.checks.iter().flatten()
-    }
-
-    /// Iterates over all checks with their numbers.
-    pub(crate) fn numbered_checks(&self) -> impl Iterator<Item = (u32, &MonitoredCheck)> {
-        (0..).zip(&self.checks).filter_map(|(number, check)| Some((number, check.as_ref()?)))
-    }
-
-    /// Returns the distinct files that FILE_CHECKs track.
-    pub(crate) fn files(&self) -> Vec<TrackFile> {
-        let mut files = BTreeMap::new();
-        for check in self.checks() {
-            if let Task::File(check) = &*check.key.task {
-                files.entry(check.file.name.as_str()).or_insert(&check.file);
-            }
-        }
-        files.into_values().cloned().collect()
-    }
-
-    /// Returns the distinct sessions that BFD_CHECKs follow.
-    pub(crate) fn bfd_sessions(&self) -> Vec<BfdSession> {
-        let mut sessions = BTreeMap::new();
-        for check in self.checks() {
-            if let Task::Bfd(session) = &*check.key.task {
-                sessions.entry(session.name.as_str()).or_insert(&**session);
-            }
-        }
-        sessions.into_values().cloned().collect()
-    }
-
-    /// Returns the exclusive upper bound of the check numbers.
-    pub(crate) fn check_count(&self) -> usize {
-        self.checks.len()
     }
 
     /// Names the first real server of a check for the log, with the number of other servers that share the check.
@@ -218,13 +120,13 @@ impl Monitor {
 
     /// Iterates over the checks that decide the state of a real server.
     pub(crate) fn checks_of(&self, id: ServerId) -> impl Iterator<Item = &MonitoredCheck> {
-        self.server(id).checks().filter_map(|c| self.check(c))
+        self.checks.of(self.server(id))
     }
 
     /// Returns the numbers of a virtual server's checks that are down or have no outcome yet.
     pub(crate) fn unsettled_checks(&self, vs: usize) -> impl Iterator<Item = u32> {
         let all = self.services()[vs].servers().flat_map(|(.., server)| server.checks());
-        all.filter(|c| self.check(*c).is_some_and(|c| c.attempts.last().is_none() || !c.state.is_up()))
+        all.filter(|c| self.checks.get(*c).is_some_and(|c| c.attempts.last().is_none() || !c.state.is_up()))
     }
 
     pub(super) fn add_event(&mut self, vs: u32, kind: EventKind) {

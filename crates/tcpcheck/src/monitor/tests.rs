@@ -120,11 +120,11 @@ impl Fixture {
 
     /// Reports these outcomes, one second apart, for all checks of a host.
     fn outcomes(&mut self, host: &str, outcomes: &[Outcome]) {
-        let checks: Vec<u32> = self.monitor.numbered_checks().map(|(number, _)| number).collect();
+        let checks: Vec<u32> = self.monitor.checks.numbered().map(|(number, _)| number).collect();
         for outcome in outcomes {
             self.now = self.now + Duration::from_secs(1);
             for n in &checks {
-                let task = self.monitor.check(*n).unwrap().key.task.to_string();
+                let task = self.monitor.checks.get(*n).unwrap().key.task.to_string();
                 if task.contains(&format!("{host}:")) {
                     self.monitor.observe(*n, outcome.clone(), self.now);
                 }
@@ -147,7 +147,7 @@ impl Fixture {
     ) {
         let end = self.now + duration;
         while self.now < end {
-            let running = self.monitor.numbered_checks().filter(|(_, check)| !check.is_idle);
+            let running = self.monitor.checks.numbered().filter(|(_, check)| !check.is_idle);
             let (number, check) = running.min_by_key(|(_, c)| c.state.due()).unwrap();
             self.now = self.now.max(check.state.due()) + Duration::from_millis(2);
             let outcome = respond(check.servers[0], &check.key.task);

@@ -121,7 +121,7 @@ impl Detector {
         }
         report_waits(monitor, engine, now);
         while let Some(check) = engine.pop_late_handshake(now) {
-            let Some(history) = monitor.attempt_history(check) else { continue };
+            let Some(history) = monitor.checks.attempt_history(check) else { continue };
             history.record_late_handshake();
             if !history.is_distant() {
                 self.probe_after_attempt(check, Stage::Repeat, monitor, now);
@@ -134,7 +134,7 @@ impl Detector {
 
     /// Handles the outcome of an attempt. Returns false if it belongs to a regular check, so the monitor must record it too.
     pub(crate) fn handle(&mut self, ended: &Finished, monitor: &mut Monitor, engine: &mut Engine) -> bool {
-        let Some(slot) = (ended.check as usize).checked_sub(monitor.check_count()) else {
+        let Some(slot) = (ended.check as usize).checked_sub(monitor.checks.end()) else {
             self.handle_regular(ended, monitor, engine);
             return false;
         };
@@ -166,9 +166,10 @@ impl Detector {
                 let checks = set_suspicion(monitor, &series.probe, Some(&reason));
                 if !is_recheck {
                     for &check in &checks {
-                        monitor.set_has_witness(check, series.has_witness);
+                        monitor.checks.set_has_witness(check, series.has_witness);
                     }
-                    let early = checks.iter().filter(|check| monitor.start_retries_early(**check, now));
+                    let early =
+                        checks.iter().filter(|check| monitor.checks.start_retries_early(**check, now));
                     early.for_each(|check| engine.schedule(*check, now));
                     self.recheck_peers(&checks, monitor, now);
                 }
@@ -179,10 +180,10 @@ impl Detector {
 
     /// Starts a series if a regular attempt was rejected, and cancels one if a late attempt has passed after all.
     fn handle_regular(&mut self, ended: &Finished, monitor: &mut Monitor, engine: &mut Engine) {
-        let Some(check) = monitor.check(ended.check) else { return };
+        let Some(check) = monitor.checks.get(ended.check) else { return };
         let is_down = !check.state.is_up();
         let will_retry = check.state.failures() < check.key.schedule.retries;
-        let Some(history) = monitor.attempt_history(ended.check) else { return };
+        let Some(history) = monitor.checks.attempt_history(ended.check) else { return };
         let was_late = history.record_end(matches!(ended.outcome, Outcome::Pass { .. }));
         match ended.outcome {
             _ if is_down => history.refund(),
@@ -196,7 +197,7 @@ impl Detector {
 
     /// Starts a series at `stage` because of a regular attempt of a check, if new clients are likely to fail in the same way.
     fn probe_after_attempt(&mut self, number: u32, stage: Stage, monitor: &mut Monitor, now: Time) {
-        let Some(check) = monitor.check(number) else { return };
+        let Some(check) = monitor.checks.get(number) else { return };
         // A check that has never passed may be misconfigured, or blocked by a firewall.
         if check.attempts.passed() == 0 || !check.state.is_up() || check.suspicion().is_some() {
             return;
@@ -210,14 +211,14 @@ impl Detector {
         if !check.servers.iter().any(affects_clients) || self.undecided_series(&probe).is_some() {
             return;
         }
-        if monitor.attempt_history(number).is_some_and(AttemptHistory::try_spend) {
+        if monitor.checks.attempt_history(number).is_some_and(AttemptHistory::try_spend) {
             self.begin_series(&probe, stage, now);
         }
     }
 
     /// Stops the undecided series of a check, if it has one.
     fn cancel_series(&mut self, check: u32, monitor: &Monitor, engine: &mut Engine) {
-        let probe = monitor.check(check).and_then(|check| fast_probe::for_check(&check.key.task));
+        let probe = monitor.checks.get(check).and_then(|check| fast_probe::for_check(&check.key.task));
         let Some(slot) = probe.and_then(|probe| self.undecided_series(&probe)) else { return };
         if self.series[slot].take().is_some_and(|series| series.due.is_none()) {
             engine.stop(engine_number(monitor, slot));
@@ -391,7 +392,7 @@ impl Detector {
     /// Reprobes the other suspected servers in the services of a newly suspected one. In a rolling restart they have
     /// recovered, and are needed now.
     fn recheck_peers(&mut self, checks: &[u32], monitor: &Monitor, now: Time) {
-        let servers = checks.iter().filter_map(|n| monitor.check(*n)).flat_map(|c| c.servers.iter());
+        let servers = checks.iter().filter_map(|n| monitor.checks.get(*n)).flat_map(|c| c.servers.iter());
         let peers = servers.flat_map(|id| monitor.suspected_checks(id.vs));
         let probes: Vec<_> = peers.filter_map(|check| fast_probe::for_check(&check.key.task)).collect();
         for series in self.series.iter_mut().flatten() {
@@ -430,12 +431,12 @@ fn send_probe(engine: &mut Engine, number: u32, probe: Arc<Task>, now: Time) {
 }
 
 fn engine_number(monitor: &Monitor, slot: usize) -> u32 {
-    (monitor.check_count() + slot) as u32
+    (monitor.checks.end() + slot) as u32
 }
 
 /// Iterates over the checks that share a probe, with their numbers.
 fn checks_with<'a>(monitor: &'a Monitor, probe: &'a Task) -> impl Iterator<Item = (u32, &'a MonitoredCheck)> {
-    monitor.numbered_checks().filter(move |(_, c)| fast_probe::for_check(&c.key.task).as_ref() == Some(probe))
+    monitor.checks.numbered().filter(move |(_, c)| fast_probe::for_check(&c.key.task).as_ref() == Some(probe))
 }
 
 /// Records or clears a fast probe's failure in all checks that share the probe, and returns their numbers.

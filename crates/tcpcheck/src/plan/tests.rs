@@ -107,7 +107,7 @@ impl Director {
     fn set_health(&mut self, last: u8, is_up: bool) {
         let outcome = if is_up { Outcome::pass(Duration::ZERO) } else { Outcome::Fail(Reason::Refused) };
         let mut numbers = Vec::new();
-        for (number, check) in self.monitor.numbered_checks() {
+        for (number, check) in self.monitor.checks.numbered() {
             if self.monitor.endpoint(check.servers[0]).addr == IpAddr::from([10, 0, 0, last]) {
                 numbers.extend([number; 2]);
             }

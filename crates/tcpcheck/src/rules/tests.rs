@@ -181,7 +181,7 @@ impl Daemon {
     /// Runs every check often enough to use up its retries.
     fn check(&mut self, failed: &BTreeSet<Endpoint>, now: Time) {
         for number in (0..10).flat_map(|number| [number; 3]) {
-            let Some(check) = self.monitor.check(number) else { continue };
+            let Some(check) = self.monitor.checks.get(number) else { continue };
             let outcome = if failed.contains(&self.monitor.endpoint(check.servers[0])) {
                 Outcome::Fail(Reason::Refused)
             } else {

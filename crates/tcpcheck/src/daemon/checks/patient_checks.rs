@@ -19,7 +19,8 @@ pub(super) struct PatientChecks {
 impl PatientChecks {
     /// Starts a patient check after an attempt of a regular check, if that needs one and has none.
     pub(super) fn start_if_needed(&mut self, check: u32, monitor: &Monitor, engine: &mut Engine, now: Time) {
-        let (Some(timeout), Some(regular)) = (monitor.patient_timeout(check), monitor.check(check)) else {
+        let (Some(timeout), Some(regular)) = (monitor.patient_timeout(check), monitor.checks.get(check))
+        else {
             return;
         };
         let number = engine_number(monitor, check);
@@ -66,7 +67,7 @@ impl PatientChecks {
 
 /// In the engine, the patient checks follow the regular checks and the fast probes.
 fn engine_number(monitor: &Monitor, check: u32) -> u32 {
-    (monitor.check_count() + detector::ENGINE_NUMBERS) as u32 + check
+    (monitor.checks.end() + detector::ENGINE_NUMBERS) as u32 + check
 }
 
 #[cfg(test)]
@@ -98,7 +99,7 @@ mod tests {
         let ports = listeners.each_ref().map(|listener| listener.local_addr().unwrap().port());
         let mut monitor = started(service(&ports[..2]));
         let (mut patient, mut engine) = (PatientChecks::default(), Engine::new(2).unwrap());
-        for (check, regular) in monitor.numbered_checks() {
+        for (check, regular) in monitor.checks.numbered() {
             let number = engine_number(&monitor, check);
             patient.in_flight.insert(number, check);
             engine.set_task(number, Arc::clone(&regular.key.task), Duration::from_secs(5));

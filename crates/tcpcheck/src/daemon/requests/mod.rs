@@ -20,6 +20,7 @@ use crate::control::services_json::running_services;
 use crate::control::status_json::{mask_options, show_in_service, snapshot};
 use crate::control::{metrics, readiness};
 use crate::drain::drain_list::DrainList;
+use crate::monitor::check::changed_checks;
 use crate::passive::connection_counts::Counts;
 
 /// A client's request for the status.
@@ -63,11 +64,14 @@ impl Daemon {
                 self.request_reload(client, request == Request::ReloadAll);
                 return Ok(None);
             }
-            Request::Unproven => serde_json::to_string(&monitor.unproven_services())?,
+            Request::Unproven => serde_json::to_string(&changed_checks::unproven_services(
+                monitor.services(),
+                &monitor.checks,
+            ))?,
             Request::Invocation => serde_json::to_string(&self.source.invocation(monitor.config()))?,
             Request::Services => serde_json::to_string(&running_services(monitor, now))?,
             Request::SkipWarmup => {
-                for (check, due) in self.monitor.skip_warmup(now) {
+                for (check, due) in changed_checks::skip_warmup(&mut self.monitor.checks, now) {
                     self.checks.engine.schedule(check, due);
                 }
                 String::new()

@@ -58,7 +58,7 @@ impl Announcement {
 
     /// Records that a check has an outcome. A VIP that waited only for this check is announced with the next table update.
     pub(in crate::daemon) fn record_outcome(&mut self, check: u32, monitor: &Monitor, now: Time) {
-        let awaited = monitor.check(check).filter(|_| self.announcer.awaits_any());
+        let awaited = monitor.checks.get(check).filter(|_| self.announcer.awaits_any());
         let Some(watched) = awaited.filter(|check| !check.state.is_rising(now)) else { return };
         let keys = watched.servers.iter().flat_map(|id| monitor.services()[id.vs as usize].keys());
         keys.filter_map(vip).for_each(|vip| self.announcer.record_outcome(&vip, check));
@@ -100,7 +100,7 @@ impl Announcement {
         for number in awaited.values().flatten() {
             // Skip the warmup, but spread these checks over one second.
             let soon = now + Duration::from_millis(u64::from(*number) % 1000);
-            let due = monitor.check(*number).map_or(soon, |check| check.state.due().min(soon));
+            let due = monitor.checks.get(*number).map_or(soon, |check| check.state.due().min(soon));
             engine.schedule(*number, due);
         }
         self.announcer.wait_for(awaited);

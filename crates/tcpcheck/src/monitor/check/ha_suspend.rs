@@ -11,30 +11,27 @@ use crate::monitor::lifecycle::initial_state::EngineCommand;
 use crate::monitor::{Monitor, MonitoredService};
 
 impl Monitor {
-    /// Returns true if the checks of this virtual server are suspended.
-    pub(crate) fn is_suspended(&self, vs: u32) -> bool {
-        self.suspended.contains(&vs)
-    }
-
     /// Returns true if a server is down only because its suspended checks have never run, as with `alpha` on a backup.
     pub(crate) fn has_unchecked_server(&self, service: &MonitoredService) -> bool {
         let has_failed =
             |id| self.checks_of(id).any(|check| check.attempts.failed() > 0 && !check.state.is_up());
-        self.is_suspended(service.index())
+        self.checks.is_suspended(service.index())
             && service.servers().any(|(id, _, server)| !server.health().up && !has_failed(id))
     }
 
     /// Suspends the checks of these virtual servers and resumes those of all others.
     pub(crate) fn suspend(&mut self, suspended: BTreeSet<u32>, now: Time) -> Vec<EngineCommand> {
-        let before = std::mem::replace(&mut self.suspended, suspended);
+        let ran: Vec<_> = (0..self.checks.end() as u32).map(|number| self.checks.is_needed(number)).collect();
+        self.checks.suspended = suspended;
+
         let mut commands = Vec::new();
-        for (number, watched) in (0..).zip(&mut self.checks) {
-            let Some(watched) = watched else { continue };
-            let is_in = |set: &BTreeSet<u32>| watched.servers.iter().all(|s| set.contains(&s.vs));
-            match (is_in(&before), is_in(&self.suspended)) {
-                (false, true) => commands.push(EngineCommand::Stop(number)),
-                (true, false) => {
-                    watched.state.set_due(now);
+        for (number, has_run) in (0..).zip(ran) {
+            let is_needed = self.checks.is_needed(number);
+            let Some(check) = self.checks.get_mut(number) else { continue };
+            match (has_run, is_needed) {
+                (true, false) => commands.push(EngineCommand::Stop(number)),
+                (false, true) => {
+                    check.state.set_due(now);
                     commands.push(EngineCommand::Start(number, now));
                 }
                 _ => {}

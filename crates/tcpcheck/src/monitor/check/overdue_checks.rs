@@ -9,17 +9,14 @@ use smallvec::SmallVec;
 
 use crate::checks::outcome::Outcome;
 use crate::checks::response_times::{Pace, ResponseTimes};
-use crate::monitor::{Monitor, MonitoredCheck, MonitoredService};
+use crate::monitor::CheckSet;
+use crate::monitor::{Monitor, MonitoredService};
 
 /// Returns the worst pace among the checks that count for a real server, or `None` if its service lacks the option.
-pub(in crate::monitor) fn pace(
-    service: &MonitoredService,
-    rs: u32,
-    checks: &[Option<MonitoredCheck>],
-) -> Option<Pace> {
+pub(in crate::monitor) fn pace(service: &MonitoredService, rs: u32, checks: &CheckSet) -> Option<Pace> {
     let limit = service.suspect_after()?;
     let mut worst = Pace::Quick;
-    for check in service.server(rs).checks().flat_map(|number| &checks[number as usize]) {
+    for check in checks.of(service.server(rs)) {
         if check.key.task.awaits_response() {
             worst = worst.max(check.response_times.as_ref().map_or(Pace::Slow, |times| times.pace(limit)));
         }
@@ -65,7 +62,7 @@ impl Monitor {
     /// Changes the response times of a check, and marks the virtual servers whose table may depend on the change. Returns
     /// true if the check has become overdue in one of them.
     fn update_response_times(&mut self, number: u32, update: impl FnOnce(&mut ResponseTimes)) -> bool {
-        let Some(Some(check)) = self.checks.get_mut(number as usize) else { return false };
+        let Some(check) = self.checks.get_mut(number) else { return false };
         let mut before = SmallVec::<[_; 2]>::new();
         for id in &check.servers {
             if let Some(limit) = self.services[id.vs].suspect_after() {

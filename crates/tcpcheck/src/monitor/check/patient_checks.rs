@@ -9,22 +9,23 @@ use lvs_protocol::tcpcheck::Symptom;
 use crate::checks::outcome::Outcome;
 use crate::config::build_checks::ServerId;
 use crate::config::options::FailOpen;
+use crate::monitor::CheckSet;
 use crate::monitor::server::steadiness::Recovery;
-use crate::monitor::{Monitor, MonitoredCheck, MonitoredServer};
+use crate::monitor::{Monitor, MonitoredServer};
 
 /// Clients commonly give up after 10 s, so a server that is slower than this is of little use to them.
 const MIN_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Returns true if a server has failed the latest patient check of one of its checks.
-pub(in crate::monitor) fn has_missed(server: &MonitoredServer, checks: &[Option<MonitoredCheck>]) -> bool {
-    let mut own = server.checks().flat_map(|number| &checks[number as usize]);
+pub(in crate::monitor) fn has_missed(server: &MonitoredServer, checks: &CheckSet) -> bool {
+    let mut own = checks.of(server);
     own.any(|check| check.attempts.has_missed_patient_check())
 }
 
 impl Monitor {
     /// Returns the timeout of the patient check that this check needs now, if it needs one.
     pub(crate) fn patient_timeout(&self, number: u32) -> Option<Duration> {
-        let check = self.check(number)?;
+        let check = self.checks.get(number)?;
         if self.options.fail_open != FailOpen::On || check.attempts.recent().symptom != Some(Symptom::Slow) {
             return None;
         }
@@ -44,7 +45,7 @@ impl Monitor {
 
     /// Records the outcome of a patient check.
     pub(crate) fn observe_patient_check(&mut self, number: u32, outcome: &Outcome) {
-        let Some(Some(check)) = self.checks.get_mut(number as usize) else { return };
+        let Some(check) = self.checks.get_mut(number) else { return };
         let has_missed = match outcome {
             Outcome::Pass { .. } => false,
             Outcome::Fail(_) => true,

@@ -4,7 +4,10 @@
 //! check has passed for any server of the virtual server. A command that cannot start removes no server, and restores none
 //! that has failed.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
+
+use lvs_core::conf::Config;
 
 use crate::allowed_scripts::Programs;
 use crate::checks::outcome::Outcome;
@@ -15,30 +18,35 @@ use crate::monitor::Monitor;
 
 /// Identifies the same check on all servers of a virtual server, across reloads. The arguments differ between servers.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::monitor) struct SameCheck {
+struct SameCheck {
     service: String,
     program: String,
     position: usize,
 }
 
-impl Monitor {
+/// The provisional checks that have passed.
+#[derive(Default)]
+pub(crate) struct ProvenCommands(BTreeSet<SameCheck>);
+
+impl ProvenCommands {
     /// Returns the outcome that counts for an attempt. A failure that does not count is kept for the status.
     pub(crate) fn excuse_broken_command(
         &mut self,
+        monitor: &mut Monitor,
         number: u32,
         outcome: Outcome,
         programs: &Programs,
     ) -> Outcome {
-        let Some(check) = self.check(number) else { return outcome };
+        let Some(check) = monitor.checks.get(number) else { return outcome };
         let Task::Misc(misc) = &*check.key.task else { return outcome };
         let mut provisional = Vec::new();
         if programs.job(&misc.command).is_some_and(|job| job.must_succeed_first()) {
-            provisional.extend(check.servers.iter().map(|id| self.same_check(misc, *id)));
+            provisional.extend(check.servers.iter().map(|id| same_check(monitor.config(), misc, *id)));
         }
-        let is_proven = provisional.is_empty() || provisional.iter().any(|same| self.proven.contains(same));
+        let is_proven = provisional.is_empty() || provisional.iter().any(|same| self.0.contains(same));
         let has_removed_server = check.attempts.failed() > 0 && !check.state.is_up();
         if matches!(outcome, Outcome::Pass { .. }) {
-            self.proven.extend(provisional);
+            self.0.extend(provisional);
         }
         let (outcome, excused) = match outcome {
             Outcome::Fail(why) if !is_proven || why.is_not_started() && !has_removed_server => {
@@ -46,14 +54,14 @@ impl Monitor {
             }
             outcome => (outcome, None),
         };
-        if let Some(check) = &mut self.checks[number as usize] {
+        if let Some(check) = monitor.checks.get_mut(number) {
             check.excused = excused;
         }
         outcome
     }
+}
 
-    fn same_check(&self, misc: &MiscCheck, server: ServerId) -> SameCheck {
-        let service = name(&self.config.virtual_servers[server.vs as usize]);
-        SameCheck { service, program: misc.program().to_owned(), position: misc.position }
-    }
+fn same_check(config: &Config, misc: &MiscCheck, server: ServerId) -> SameCheck {
+    let service = name(&config.virtual_servers[server.vs as usize]);
+    SameCheck { service, program: misc.program().to_owned(), position: misc.position }
 }

@@ -5,6 +5,7 @@ use lvs_protocol::tcpcheck::Symptom;
 use super::attempts::{MAX_UNCONNECTED, RecentAttempts};
 use crate::checks::outcome::{Outcome, Reason};
 use crate::config::build_checks::ServerId;
+use crate::monitor::CheckSet;
 use crate::monitor::{Monitor, MonitoredCheck, MonitoredServer};
 
 /// How a server responds to its checks, from best to worst.
@@ -19,9 +20,9 @@ pub(in crate::monitor) enum Response {
 
 impl Response {
     /// Returns the worst response among the checks that count for a server.
-    pub(in crate::monitor) fn of(server: &MonitoredServer, checks: &[Option<MonitoredCheck>]) -> Self {
+    pub(in crate::monitor) fn of(server: &MonitoredServer, checks: &CheckSet) -> Self {
         let mut worst = Self::Passing;
-        for check in server.checks().flat_map(|number| &checks[number as usize]) {
+        for check in checks.of(server) {
             let RecentAttempts { has_outcome, symptom, unconnected } = check.attempts.recent();
             // One lost packet must not cut the connections of a kept server.
             let may_retry = check.state.is_up() || (server.health().kept && symptom.is_some());
@@ -43,19 +44,19 @@ impl Response {
 }
 
 /// Returns true if a check of the server has got an error since it last passed, even if the server is unreachable now.
-pub(in crate::monitor) fn has_error(server: &MonitoredServer, checks: &[Option<MonitoredCheck>]) -> bool {
-    let mut own = server.checks().flat_map(|number| &checks[number as usize]);
+pub(in crate::monitor) fn has_error(server: &MonitoredServer, checks: &CheckSet) -> bool {
+    let mut own = checks.of(server);
     own.any(|check| check.attempts.recent().symptom == Some(Symptom::Error))
 }
 
 /// Returns true if a server responds, even if with an error. `allows_retries` overlooks the latest attempts without a response.
 pub(in crate::monitor) fn responds(
     server: &MonitoredServer,
-    checks: &[Option<MonitoredCheck>],
+    checks: &CheckSet,
     allows_retries: bool,
 ) -> bool {
     let mut has_response = false;
-    for check in server.checks().flat_map(|number| &checks[number as usize]) {
+    for check in checks.of(server) {
         let allowed = if allows_retries { check.key.schedule.retries } else { 0 };
         let is_request = check.key.task.tests_application() && !check.key.task.only_connects();
         if check.attempts.unanswered() <= allowed {

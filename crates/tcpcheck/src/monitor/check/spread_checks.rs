@@ -9,42 +9,47 @@ use lvs_core::time::Time;
 use smallvec::SmallVec;
 
 use crate::checks::Task;
-use crate::monitor::{Monitor, MonitoredCheck};
+use crate::monitor::service::services::Services;
+use crate::monitor::{CheckSet, MonitoredCheck};
 
 /// Checks with a shorter interval would gain nothing from being spread.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
-impl Monitor {
-    /// Moves the next attempt of a check towards its offset. The attempt that has just ended was due at `previous`.
-    pub(in crate::monitor) fn spread_check(&mut self, number: u32, previous: Time, now: Time) {
-        let Some(phase) = self.wanted_phase(number) else { return };
-        let Some(check) = &mut self.checks[number as usize] else { return };
-        let due = next_in_phase(previous, phase, check.key.schedule.interval);
-        if due > now {
-            check.state.set_due(due);
-        }
+/// Moves the next attempt of a check towards its offset. The attempt that has just ended was due at `previous`.
+pub(in crate::monitor) fn spread(
+    checks: &mut CheckSet,
+    services: &Services,
+    number: u32,
+    previous: Time,
+    now: Time,
+) {
+    let Some(phase) = wanted_phase(checks, services, number) else { return };
+    let Some(check) = checks.get_mut(number) else { return };
+    let due = next_in_phase(previous, phase, check.key.schedule.interval);
+    if due > now {
+        check.state.set_due(due);
     }
+}
 
-    /// Returns a time at which a check should run, give or take whole intervals. Returns `None` if it follows no other check.
-    fn wanted_phase(&self, number: u32) -> Option<Time> {
-        let check = self.check(number)?;
-        let id = *check.servers.first()?;
-        // Only the servers of a keepalived.conf have a source location.
-        if self.services[id.vs].config().real_servers[id.rs as usize].endpoint.is_written() {
-            return None;
-        }
-        let is_passing = |check: &MonitoredCheck| check.state.is_up() && check.state.failures() == 0;
-        if check.key.schedule.interval < MIN_INTERVAL || !self.checks_of(id).all(is_passing) {
-            return None;
-        }
-        // A check that moves runs early. `--via vip` probes therefore follow, since the application does not see them.
-        let is_probe = |own: u32| self.check(own).is_some_and(|own| matches!(*own.key.task, Task::Vip(_)));
-        let mut order: SmallVec<[u32; 4]> = self.server(id).checks().collect();
-        order.sort_unstable_by_key(|own| (is_probe(*own), *own));
-        let position = order.iter().position(|own| *own == number).filter(|position| *position > 0)?;
-        let offset = check.key.schedule.interval / order.len() as u32 * position as u32;
-        Some(self.check(order[0])?.state.due() + offset)
+/// Returns a time at which a check should run, give or take whole intervals. Returns `None` if it follows no other check.
+fn wanted_phase(checks: &CheckSet, services: &Services, number: u32) -> Option<Time> {
+    let check = checks.get(number)?;
+    let id = *check.servers.first()?;
+    // Only the servers of a keepalived.conf have a source location.
+    if services[id.vs].config().real_servers[id.rs as usize].endpoint.is_written() {
+        return None;
     }
+    let is_passing = |check: &MonitoredCheck| check.state.is_up() && check.state.failures() == 0;
+    if check.key.schedule.interval < MIN_INTERVAL || !checks.of(services.server(id)).all(is_passing) {
+        return None;
+    }
+    // A check that moves runs early. `--via vip` probes therefore follow, since the application does not see them.
+    let is_probe = |own: u32| checks.get(own).is_some_and(|own| matches!(*own.key.task, Task::Vip(_)));
+    let mut order: SmallVec<[u32; 4]> = services.server(id).checks().collect();
+    order.sort_unstable_by_key(|own| (is_probe(*own), *own));
+    let position = order.iter().position(|own| *own == number).filter(|position| *position > 0)?;
+    let offset = check.key.schedule.interval / order.len() as u32 * position as u32;
+    Some(checks.get(order[0])?.state.due() + offset)
 }
 
 /// Returns the first time after `previous` that is a whole number of intervals from `phase`, but leaves a gap of at least

@@ -11,6 +11,7 @@ use crate::checks::outcome::Outcome;
 use crate::checks::via_vip::VipTrust;
 use crate::config::build_checks::ServerId;
 use crate::config::service_names::name;
+use crate::monitor::{CheckSet, MonitoredServer, MonitoredService};
 use crate::monitor::{Monitor, MonitoredCheck};
 
 /// The number of consecutive attempts that a probe must fail alone. The first may have begun before the server recovered.
@@ -97,7 +98,7 @@ impl Monitor {
     /// Returns the probe of a real server, if it is ignored.
     pub(crate) fn ignored_probe(&self, id: ServerId) -> Option<&MonitoredCheck> {
         let server = self.server(id);
-        self.check(server.probe_check()?).filter(|_| server.probe().role != Role::Counts)
+        self.checks.get(server.probe_check()?).filter(|_| server.probe().role != Role::Counts)
     }
 
     /// Returns true if a server is up only because its probe is ignored, although that probe used to work.
@@ -118,7 +119,7 @@ impl Monitor {
         if !self.options.may_ignore_probes {
             return;
         }
-        let task = |number: u32| Some(&*self.checks[number as usize].as_ref()?.key.task);
+        let task = |number: u32| Some(&*self.checks.get(number)?.key.task);
         let numbers: Vec<_> = self.server(id).all_checks().map(|(number, _)| number).collect();
         let server = self.services.edit_server(id);
         for &probe in &numbers {
@@ -147,21 +148,25 @@ impl Monitor {
         warnings: &mut Vec<String>,
     ) -> bool {
         let before = self.server(id).probe();
-        let Some(check) = self.server(id).probe_check().and_then(|number| self.check(number)) else {
+        let Some(check) = self.server(id).probe_check().and_then(|number| self.checks.get(number)) else {
             return false;
         };
-        let mut probe = VipProbe { lone_failures: self.count_lone_failures(id, check, observed), ..before };
+        let mut probe = VipProbe {
+            lone_failures: count_lone_failures(self.server(id), check, observed, &self.checks),
+            ..before
+        };
         match (check.state.is_up(), check.state.failing_since()) {
             (true, None) if check.attempts.passed() > 0 => probe.role = Role::Counts,
             (false, Some(since)) => {
-                let tally = self.tally_probes(id.vs, since);
+                let tally = tally_probes(&self.services[id.vs], since, &self.checks);
                 probe.role = role_after_failure(probe, self.server(id).health().up, &tally);
             }
             // The probe is retrying, rising or has not run yet.
             _ => {}
         }
-        if self.server(id).probe_check() == Some(observed) {
-            self.update_trust(observed, probe.fails_alone());
+        let is_observed = self.server(id).probe_check() == Some(observed);
+        if let Some(check) = self.checks.get_mut(observed).filter(|_| is_observed) {
+            update_trust(check, probe.fails_alone());
         }
         if probe == before {
             return false;
@@ -170,42 +175,6 @@ impl Monitor {
         warnings.extend(self.first_blocked_warning(id.vs, probe));
         self.services.edit_server(id).set_probe(probe);
         probe.ignored() != before.ignored()
-    }
-
-    fn update_trust(&mut self, probe: u32, fails_alone: bool) {
-        let Some(check) = &mut self.checks[probe as usize] else { return };
-        match check.attempts.last() {
-            Some(Outcome::Pass { .. }) => check.vip_trust.record_pass(check.state.last_pass_began()),
-            _ if fails_alone => check.vip_trust.record_lone_failure(),
-            _ => check.vip_trust.record_gap(),
-        }
-    }
-
-    fn count_lone_failures(&self, id: ServerId, check: &MonitoredCheck, observed: u32) -> u8 {
-        let (server, Some(since)) = (self.server(id), check.state.failing_since()) else { return 0 };
-        for (number, _) in server.all_checks().filter(|(_, purpose)| *purpose != Purpose::Probe) {
-            if !self.check(number).is_some_and(|other| other.state.has_passed_since(since)) {
-                return 0;
-            }
-        }
-        let has_failed =
-            server.probe_check() == Some(observed) && matches!(check.attempts.last(), Some(Outcome::Fail(_)));
-        (server.probe().lone_failures + u8::from(has_failed)).min(LONE_FAILURES)
-    }
-
-    fn tally_probes(&self, vs: u32, failing_since: Time) -> Tally {
-        let mut tally = Tally::default();
-        for (.., server) in self.services[vs].servers() {
-            let probe = server.probe();
-            let Some(check) = server.probe_check().and_then(|number| self.check(number)) else { continue };
-            tally.all += 1;
-            tally.passing += usize::from(check.attempts.passed() > 0 && check.state.failures() == 0);
-            tally.may_work += usize::from(check.attempts.passed() > 0 || check.attempts.failed() == 0);
-            tally.failing_alone += usize::from(probe.fails_alone());
-            tally.blocked += usize::from(probe.role == Role::Blocked);
-            tally.has_later_pass |= check.state.has_passed_since(failing_since);
-        }
-        tally
     }
 
     /// Returns a warning if `next`, the new state of a probe, is the first of its service to be evidently blocked.
@@ -222,4 +191,44 @@ impl Monitor {
             name(service.config())
         ))
     }
+}
+
+fn update_trust(check: &mut MonitoredCheck, fails_alone: bool) {
+    match check.attempts.last() {
+        Some(Outcome::Pass { .. }) => check.vip_trust.record_pass(check.state.last_pass_began()),
+        _ if fails_alone => check.vip_trust.record_lone_failure(),
+        _ => check.vip_trust.record_gap(),
+    }
+}
+
+fn count_lone_failures(
+    server: &MonitoredServer,
+    check: &MonitoredCheck,
+    observed: u32,
+    checks: &CheckSet,
+) -> u8 {
+    let Some(since) = check.state.failing_since() else { return 0 };
+    for (number, _) in server.all_checks().filter(|(_, purpose)| *purpose != Purpose::Probe) {
+        if !checks.get(number).is_some_and(|other| other.state.has_passed_since(since)) {
+            return 0;
+        }
+    }
+    let has_failed =
+        server.probe_check() == Some(observed) && matches!(check.attempts.last(), Some(Outcome::Fail(_)));
+    (server.probe().lone_failures + u8::from(has_failed)).min(LONE_FAILURES)
+}
+
+fn tally_probes(service: &MonitoredService, failing_since: Time, checks: &CheckSet) -> Tally {
+    let mut tally = Tally::default();
+    for (.., server) in service.servers() {
+        let probe = server.probe();
+        let Some(check) = server.probe_check().and_then(|number| checks.get(number)) else { continue };
+        tally.all += 1;
+        tally.passing += usize::from(check.attempts.passed() > 0 && check.state.failures() == 0);
+        tally.may_work += usize::from(check.attempts.passed() > 0 || check.attempts.failed() == 0);
+        tally.failing_alone += usize::from(probe.fails_alone());
+        tally.blocked += usize::from(probe.role == Role::Blocked);
+        tally.has_later_pass |= check.state.has_passed_since(failing_since);
+    }
+    tally
 }

@@ -12,15 +12,11 @@ use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::DrainMode;
 
-use crate::checks::Task;
-use crate::checks::attempt_history::AttemptHistory;
-use crate::checks::up_down_state::{CheckState, InitialState};
-use crate::checks::via_vip::VipTrust;
-use crate::config::build_checks::{ConfiguredCheck, ServerId, configured_checks, servers};
+use crate::config::build_checks::{ServerId, configured_checks, servers};
 use crate::config::options::Options;
 use crate::config::server_order::ServerOrder;
 use crate::drain::drain_list::DrainList;
-use crate::monitor::check::attempts::Attempts;
+use crate::monitor::check::standby_checks;
 use crate::monitor::check::vip_probes::{Role, VipProbe};
 use crate::monitor::service::manual_edits::edit;
 use crate::monitor::service::services::Services;
@@ -73,9 +69,6 @@ impl SavedState {
     }
 }
 
-/// Returns whether a real server was up before the current configuration, or `None` if the server is new.
-pub(super) type WasUp<'a> = &'a dyn Fn(ServerId) -> Option<bool>;
-
 impl Monitor {
     /// Creates the monitor from the kernel's existing table `found`.
     ///
@@ -121,7 +114,7 @@ impl Monitor {
 
         let wanted = configured_checks(&config, &monitor.options);
         drop_checks(&mut config);
-        let checks: Vec<_> = wanted.into_iter().map(|w| monitor.new_check(w, &known, seed, now)).collect();
+        let checks: Vec<_> = wanted.into_iter().map(|w| MonitoredCheck::new(w, &known, seed, now)).collect();
         let quorum = |vs: u32, keys: &[ServiceKey]| Quorum {
             is_reached: with_quorum.contains(&vs),
             is_unreported: keys.iter().any(|key| saved_state.foreign.contains(key)),
@@ -130,7 +123,7 @@ impl Monitor {
             .set_config(config, keys, quorum, |id| MonitoredServer::new(serves(id), kept.contains(&id), now));
 
         monitor.restore_blocked_probes(&saved_state.blocked_probes);
-        monitor.checks.reserve_exact(checks.len());
+        monitor.checks.reserve(checks.len());
         let mut commands: Vec<_> =
             (0..).zip(checks).map(|(number, w)| monitor.add_check(number, w)).collect();
 
@@ -143,7 +136,7 @@ impl Monitor {
         });
 
         monitor.update_all(now);
-        commands.extend(monitor.stop_unneeded_standbys(now));
+        commands.extend(standby_checks::stop_unneeded(&mut monitor.checks, &monitor.services, now));
         monitor.restore_manual_edits(saved_state.edits, found);
         monitor.restore_service_edits(saved_state.service_edits.into_iter().filter(|edit| edit.is_in(found)));
         monitor.restore_steadiness(now);
@@ -184,50 +177,13 @@ impl Monitor {
         }
     }
 
-    /// Creates the state of a check that has no predecessor.
-    pub(in crate::monitor) fn new_check(
-        &self,
-        wanted: ConfiguredCheck,
-        known: WasUp<'_>,
-        seed: u64,
-        now: Time,
-    ) -> MonitoredCheck {
-        let ConfiguredCheck { key, servers } = wanted;
-        let initial_state = match initial_state(key.alpha, servers.iter().map(|id| known(*id))) {
-            // Without BIRD the check would never pass. With BIRD, a session that is down is reported immediately.
-            InitialState::Dead if matches!(*key.task, Task::Bfd(_)) && !key.alpha => InitialState::Assumed,
-            other => other,
-        };
-        // Vary the seed, so that adjacent servers are not checked at the same time.
-        let first = servers.first().map_or(0, |id| u64::from(id.vs) << 32 | u64::from(id.rs));
-        let seed = seed ^ first.wrapping_mul(0x2545_f491_4f6c_dd1d);
-        let state = CheckState::new(Arc::clone(&key.schedule), initial_state, seed, now);
-        MonitoredCheck {
-            key,
-            servers,
-            is_idle: false,
-            vip_trust: VipTrust::Unknown,
-            state,
-            attempts: Attempts::default(),
-            excused: None,
-            weight: None,
-            suspicion: None,
-            has_witness: false,
-            history: AttemptHistory::default(),
-            response_times: None,
-        }
-    }
-
     /// Adds a check under an unused number and returns the command that starts it.
     pub(in crate::monitor) fn add_check(&mut self, number: u32, watched: MonitoredCheck) -> EngineCommand {
         for id in watched.servers.iter() {
             self.services.edit_server(*id).add_check(number);
         }
         let due = watched.state.due();
-        if self.checks.len() <= number as usize {
-            self.checks.resize_with(number as usize + 1, || None);
-        }
-        self.checks[number as usize] = Some(watched);
+        self.checks.insert(number, watched);
         EngineCommand::Start(number, due)
     }
 
@@ -297,15 +253,4 @@ pub(in crate::monitor) fn manually_edited(
     let owners = edit::owners(keys.iter().map(Vec::as_slice));
     let places = changes.iter().filter_map(|(op, _)| edit::entry_key(op));
     places.filter_map(|entry_key| edit::find(config, *owners.get(&entry_key.0)?, entry_key)).collect()
-}
-
-/// Returns the initial state of a check, given whether its servers were up before.
-fn initial_state(alpha: bool, servers: impl Iterator<Item = Option<bool>>) -> InitialState {
-    let known: Vec<_> = servers.flatten().collect();
-    match (known.contains(&true), known.is_empty() && !alpha) {
-        (true, _) => InitialState::Alive,
-        (false, true) => InitialState::Assumed,
-        (false, false) if known.is_empty() => InitialState::Unproven,
-        (false, false) => InitialState::Dead,
-    }
 }

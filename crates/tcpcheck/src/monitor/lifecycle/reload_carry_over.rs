@@ -10,9 +10,11 @@ use lvs_core::desired;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::time::Time;
 
-use super::initial_state::{WasUp, drop_checks};
+use super::initial_state::drop_checks;
 use crate::config::build_checks::{ConfiguredCheck, ServerId, configured_checks, servers};
 use crate::config::options::Options;
+use crate::monitor::check::monitored_check::WasUp;
+use crate::monitor::check::{changed_checks, standby_checks};
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::service::deferred_mh_services::DeferredServices;
 use crate::monitor::{EngineCommand, Monitor, MonitoredCheck, MonitoredServer, MonitoredService};
@@ -56,7 +58,7 @@ impl Monitor {
     /// Returns the snapshot that a reload is compared with.
     pub(crate) fn current(&self) -> CurrentConfig {
         let checks =
-            self.checks().map(|c| ConfiguredCheck { key: c.key.clone(), servers: c.servers.clone() });
+            self.checks.iter().map(|c| ConfiguredCheck { key: c.key.clone(), servers: c.servers.clone() });
         CurrentConfig {
             config: Arc::clone(&self.config),
             checks: checks.collect(),
@@ -69,12 +71,16 @@ impl Monitor {
     pub(crate) fn reload(&mut self, next: NextConfig, seed: u64, now: Time) -> Vec<EngineCommand> {
         let NextConfig { config, keys, checks, failed, is_edit, before, .. } = next;
         // The indexes of virtual servers change, so the daemon must suspend checks again.
-        let suspended = std::mem::take(&mut self.suspended);
+        let suspended = std::mem::take(&mut self.checks.suspended);
         self.deferred = DeferredServices::default();
         self.overdue_services.clear();
         let edits = self.manual_edits().map(|(op, weight)| (op.clone(), weight)).collect();
         let service_edits: Vec<_> = self.service_edits().cloned().collect();
-        let on_trial: Vec<_> = self.services().iter().map(|service| self.is_on_trial(service)).collect();
+        let on_trial: Vec<_> = self
+            .services()
+            .iter()
+            .map(|service| changed_checks::is_on_trial(service, &self.checks))
+            .collect();
         let old = std::mem::take(&mut self.services);
         let old_server = |id| before.real_server(id).map(|id| old[id.vs].server(id.rs));
         let known = |id| match old_server(id) {
@@ -104,7 +110,7 @@ impl Monitor {
         }
         self.restore_manual_edits(edits, &Table::default());
         self.restore_service_edits(service_edits);
-        self.checks.reserve_exact(checks.len());
+        self.checks.reserve(checks.len());
         let kept: HashSet<u32> = checks.iter().filter_map(|(number, _)| *number).collect();
         let mut free = (0..).filter(|number| !kept.contains(number));
         for (number, mut watched) in checks {
@@ -119,7 +125,7 @@ impl Monitor {
         }
         self.keep_weights(|_, id| old_server(id)?.health().weight);
         self.update_all(now);
-        commands.extend(self.stop_unneeded_standbys(now));
+        commands.extend(standby_checks::stop_unneeded(&mut self.checks, &self.services, now));
         self.slow_starts.renumber(before.real_servers());
         self.add_changes(&known, now);
         commands
@@ -170,8 +176,7 @@ impl Monitor {
         let mut same = HashMap::new();
         let mut same_task: HashMap<_, Vec<MonitoredCheck>> = HashMap::new();
         let still: HashSet<_> = wanted.iter().map(|w| &w.key).collect();
-        for (number, watched) in (0..).zip(std::mem::take(&mut self.checks)) {
-            let Some(watched) = watched else { continue };
+        for (number, watched) in self.checks.take() {
             let is_suspended = watched.servers.iter().all(|s| suspended.contains(&s.vs));
             if watched.is_idle {
                 // Its state is outdated, and the new configuration may use it as a regular check.
@@ -194,7 +199,7 @@ impl Monitor {
                 }
                 all.push((None, MonitoredCheck { key, servers, ..watched }));
             } else {
-                all.push((None, self.new_check(ConfiguredCheck { key, servers }, known, seed, now)));
+                all.push((None, MonitoredCheck::new(ConfiguredCheck { key, servers }, known, seed, now)));
             }
         }
         all

@@ -41,12 +41,13 @@ impl Monitor {
         let mut checks = Vec::new();
         for (id, _, config) in servers(&self.config) {
             let endpoint = *config.endpoint;
-            if server.selects(endpoint) && !self.drains.contains(endpoint) && !self.is_suspended(id.vs) {
+            if server.selects(endpoint) && !self.drains.contains(endpoint) && !self.checks.is_suspended(id.vs)
+            {
                 checks.extend(self.server(id).checks());
             }
         }
 
-        checks.retain(|number| self.check(*number).is_some_and(|check| !check.state.is_up()));
+        checks.retain(|number| self.checks.get(*number).is_some_and(|check| !check.state.is_up()));
         checks
     }
 
@@ -130,7 +131,7 @@ impl Monitor {
     /// Returns true if a server is up, and neither fails a fast probe nor retries a check after a failure.
     pub(crate) fn is_passing(&self, id: ServerId) -> bool {
         let is_retrying =
-            !self.is_suspended(id.vs) && self.checks_of(id).any(|check| check.state.failures() > 0);
+            !self.checks.is_suspended(id.vs) && self.checks_of(id).any(|check| check.state.failures() > 0);
         self.server(id).health().up && !self.is_failing_suspect(id) && !is_retrying
     }
 

@@ -32,12 +32,12 @@ impl Monitor {
             let is_new = |c: &MonitoredCheck| {
                 c.key.task.sets_weights() && c.attempts.last().is_none() && c.weight.is_none()
             };
-            let new_check = self.server(id).checks().find(|n| self.check(*n).is_some_and(is_new));
+            let new_check = self.server(id).checks().find(|n| self.checks.get(*n).is_some_and(is_new));
             let Some(number) = new_check else { continue };
             let Some(previous) = previous(self, id) else { continue };
             let configured = *server.weight;
             let offset = i64::from(previous) - i64::from(self.weight(id).unwrap_or(configured));
-            if let Some(check) = self.checks[number as usize].as_mut().filter(|_| offset != 0) {
+            if let Some(check) = self.checks.get_mut(number).filter(|_| offset != 0) {
                 // Other servers that share the check may have different configured weights.
                 check.weight = Some(match &*check.key.task {
                     Task::File(_) => RequestedWeight::Added(offset),

@@ -7,7 +7,7 @@ use smallvec::SmallVec;
 
 use super::steadiness::Recovery;
 use crate::checks::outcome::Reason;
-use crate::monitor::MonitoredCheck;
+use crate::monitor::CheckSet;
 use crate::monitor::check::vip_probes::{Purpose, VipProbe};
 
 /// The current outage of a server that had clients when it failed.
@@ -130,9 +130,8 @@ impl MonitoredServer {
     }
 
     /// Returns true if each of the server's checks has passed at some time. A pass of the probe stands for its standby.
-    pub(in crate::monitor) fn has_passed_all(&self, checks: &[Option<MonitoredCheck>]) -> bool {
-        let has_passed =
-            |number: u32| checks[number as usize].as_ref().is_none_or(|check| check.attempts.passed() > 0);
+    pub(in crate::monitor) fn has_passed_all(&self, checks: &CheckSet) -> bool {
+        let has_passed = |number: u32| checks.get(number).is_none_or(|check| check.attempts.passed() > 0);
         let skipped =
             if self.probe_check().is_some_and(has_passed) { Purpose::Standby } else { self.probe.ignored() };
         self.all_checks().all(|(number, purpose)| purpose == skipped || has_passed(number))

@@ -8,6 +8,7 @@ use crate::checks::outcome::{Outcome, Reason};
 use crate::checks::up_down_state::Verdict;
 use crate::config::build_checks::ServerId;
 use crate::config::options::FailOpen;
+use crate::monitor::check::{spread_checks, standby_checks};
 use crate::monitor::effects::OutcomeEffects;
 use crate::monitor::event::EventKind;
 use crate::monitor::{Monitor, MonitoredCheck};
@@ -28,24 +29,16 @@ impl Monitor {
     pub(crate) fn observe(&mut self, check: u32, outcome: Outcome, now: Time) -> OutcomeEffects {
         let mut effects = OutcomeEffects::default();
         self.record_response_time(check, &outcome);
-        let Some(Some(watched)) = self.checks.get_mut(check as usize) else { return effects };
+        self.count_attempt(check, &outcome);
+        let Some(watched) = self.checks.get_mut(check) else { return effects };
         let was_due = watched.state.due();
         let was_up = watched.state.is_up();
         let verdict = watched.state.observe(&outcome, now);
         let mut changed = matches!(verdict, Some(Verdict::Up | Verdict::Down));
 
-        match &outcome {
-            Outcome::Pass { weight, latency } => {
-                self.latencies.add(*latency);
-                changed |= *weight != watched.weight;
-                watched.weight = *weight;
-            }
-            Outcome::Fail(_) => {
-                let counts =
-                    |id: &ServerId| self.services[id.vs].server(id.rs).checks().any(|own| own == check);
-                self.failures += u64::from(watched.servers.iter().any(counts));
-            }
-            Outcome::Unknown(_) => {}
+        if let Outcome::Pass { weight, .. } = outcome {
+            changed |= weight != watched.weight;
+            watched.weight = weight;
         }
 
         let has_passed = matches!(outcome, Outcome::Pass { .. });
@@ -58,7 +51,14 @@ impl Monitor {
         }
 
         for &id in &servers {
-            self.start_standbys(id, check, was_up, now, &mut effects.standby_starts);
+            standby_checks::start(
+                &mut self.checks,
+                self.services.server(id),
+                check,
+                was_up,
+                now,
+                &mut effects.standby_starts,
+            );
             let has_other_checks = self.review_probe(id, check, &mut effects.probe_warnings);
             // A new server is already up, but its first pass lets it replace a kept one.
             let may_replace_kept = changes.affects_last_server && self.services[id.vs].has_kept_server();
@@ -70,22 +70,34 @@ impl Monitor {
         }
 
         if has_passed {
-            self.spread_check(check, was_due, now);
+            spread_checks::spread(&mut self.checks, &self.services, check, was_due, now);
         }
-        let due = self.check(check).map(|watched| watched.state.due());
+        let due = self.checks.get(check).map(|watched| watched.state.due());
         if let Some(Verdict::Held(rest)) = verdict {
             for &id in &servers {
                 self.add_event(id.vs, EventKind::Held(id, self.endpoint(id), rest));
             }
         }
 
-        let is_suspended = servers.iter().all(|id| self.suspended.contains(&id.vs));
         self.release_deferred_services(check, now);
-        let is_idle = self.idle_if_unneeded(check, now);
-        if !is_suspended && !is_idle {
+        let is_idle = standby_checks::idle_if_unneeded(&mut self.checks, &self.services, check, now);
+        if self.checks.is_needed(check) && !is_idle {
             effects.next_attempt = due;
         }
         effects
+    }
+
+    /// Updates the counters of all attempts. A failure counts only if its check decides for a server.
+    fn count_attempt(&mut self, number: u32, outcome: &Outcome) {
+        let Some(check) = self.checks.get(number) else { return };
+        match outcome {
+            Outcome::Pass { latency, .. } => self.checks.latencies.add(*latency),
+            Outcome::Fail(_) => {
+                let counts = |id: &ServerId| self.server(*id).checks().any(|own| own == number);
+                self.checks.failures += u64::from(check.servers.iter().any(counts));
+            }
+            Outcome::Unknown(_) => {}
+        }
     }
 
     /// Updates the inputs of `--fail-open` after an attempt, and marks the service if the rule may decide differently.

@@ -40,7 +40,7 @@ impl Recovery {
 impl Monitor {
     /// Updates the steadiness of a server after an attempt of its check `observed`.
     pub(super) fn review_steadiness(&mut self, id: ServerId, observed: u32, now: Time) {
-        let (server, Some(check)) = (self.server(id), self.check(observed)) else { return };
+        let (server, Some(check)) = (self.server(id), self.checks.get(observed)) else { return };
         if !server.checks().any(|own| own == observed) {
             return;
         }

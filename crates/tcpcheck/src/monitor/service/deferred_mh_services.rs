@@ -40,7 +40,7 @@ impl Monitor {
             .map(|s| s.config().is_consistent() && s.keys().iter().all(&unused))
             .collect();
         let mut deferred = DeferredServices::default();
-        let running = self.numbered_checks().filter(|(_, check)| !check.is_idle);
+        let running = self.checks.numbered().filter(|(_, check)| !check.is_idle);
         for (number, check) in running.filter(|(_, c)| c.attempts.last().is_none() || c.state.is_rising(now))
         {
             for id in check.servers.iter().filter(|id| may_wait[id.vs as usize]) {
@@ -63,7 +63,7 @@ impl Monitor {
 
     /// Records that a check has an outcome. A virtual server that waited only for it is added with the next table update.
     pub(crate) fn release_deferred_services(&mut self, number: u32, now: Time) {
-        let Some(check) = self.checks[number as usize].as_ref().filter(|c| !c.state.is_rising(now)) else {
+        let Some(check) = self.checks.get(number).filter(|c| !c.state.is_rising(now)) else {
             return;
         };
         if !self.deferred.checks.remove(&number) {

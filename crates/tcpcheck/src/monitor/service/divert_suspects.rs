@@ -4,13 +4,12 @@
 use std::time::Duration;
 
 use lvs_core::ipvs::table::{Protocol, ServiceFlags, ServiceKey};
-use lvs_core::time::Time;
 
 use crate::checks::Task;
-use crate::checks::attempt_history::AttemptHistory;
 use crate::checks::outcome::Reason;
 use crate::checks::response_times::Pace;
 use crate::config::build_checks::ServerId;
+use crate::monitor::CheckSet;
 use crate::monitor::check::overdue_checks;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::{Monitor, MonitoredCheck, MonitoredServer, MonitoredService};
@@ -48,7 +47,7 @@ impl Evidence {
 pub(super) fn may_divert(
     service: &MonitoredService,
     rs: u32,
-    checks: &[Option<MonitoredCheck>],
+    checks: &CheckSet,
     weight: u64,
     keeps_bound_clients: bool,
 ) -> bool {
@@ -99,17 +98,10 @@ impl Monitor {
     /// Records why the fast probe of a check failed, or clears that record. The next regular attempt that passes also
     /// clears it.
     pub(crate) fn set_suspicion(&mut self, check: u32, reason: Option<Reason>) {
-        let Some(watched) = self.checks.get_mut(check as usize).and_then(Option::as_mut) else { return };
+        let Some(watched) = self.checks.get_mut(check) else { return };
         watched.suspicion = reason.map(Box::new);
         for id in &watched.servers {
             self.services.edit(id.vs);
-        }
-    }
-
-    /// Records whether another server responded while the fast probe of a newly suspected check failed.
-    pub(crate) fn set_has_witness(&mut self, check: u32, has_witness: bool) {
-        if let Some(Some(watched)) = self.checks.get_mut(check as usize) {
-            watched.has_witness = has_witness;
         }
     }
 
@@ -131,11 +123,6 @@ impl Monitor {
         witnesses
     }
 
-    /// Returns the record of a check's recent attempts, unless the check has been removed.
-    pub(crate) fn attempt_history(&mut self, check: u32) -> Option<&mut AttemptHistory> {
-        Some(&mut self.checks.get_mut(check as usize)?.as_mut()?.history)
-    }
-
     /// Returns true if a check counts for a real server, and its fast `probe` connects to the port that the clients use.
     /// A failure elsewhere, such as at a health agent that restarts, does not show that clients fail.
     pub(crate) fn tests_client_port(&self, id: ServerId, check: u32, probe: &Task) -> bool {
@@ -151,20 +138,13 @@ impl Monitor {
         if std::mem::replace(&mut self.keeps_bound_clients, keeps) == keeps {
             return;
         }
-        let suspected = self.checks.iter().flatten().filter(|check| check.suspicion.is_some());
+        let suspected = self.checks.iter().filter(|check| check.suspicion.is_some());
         for id in suspected.flat_map(|check| &check.servers) {
             self.services.edit(id.vs);
         }
         for vs in &self.overdue_services {
             self.services.edit(*vs);
         }
-    }
-
-    /// Makes the next regular attempt of a check due now, if its schedule allows that. Returns true if it did.
-    pub(crate) fn start_retries_early(&mut self, check: u32, now: Time) -> bool {
-        let watched = self.checks.get_mut(check as usize).and_then(Option::as_mut);
-        let running = watched.filter(|c| c.servers.iter().any(|id| !self.suspended.contains(&id.vs)));
-        running.is_some_and(|check| check.state.start_retries_early(now))
     }
 
     /// Returns why a real server is a suspect, if it is one.
@@ -185,11 +165,7 @@ impl Monitor {
 }
 
 /// Returns why a real server is a suspect, and how certain that is.
-fn suspicion(
-    service: &MonitoredService,
-    rs: u32,
-    checks: &[Option<MonitoredCheck>],
-) -> Option<(Reason, Evidence)> {
+fn suspicion(service: &MonitoredService, rs: u32, checks: &CheckSet) -> Option<(Reason, Evidence)> {
     if let Some((reason, evidence)) = failed_probe(service.server(rs), checks) {
         return Some((reason.clone(), evidence));
     }
@@ -199,16 +175,13 @@ fn suspicion(
     }
 }
 
-pub(super) fn has_failed_probe(server: &MonitoredServer, checks: &[Option<MonitoredCheck>]) -> bool {
+pub(super) fn has_failed_probe(server: &MonitoredServer, checks: &CheckSet) -> bool {
     failed_probe(server, checks).is_some()
 }
 
 /// Returns the best reason and the strongest evidence among a real server's failed fast probes.
-fn failed_probe<'c>(
-    server: &MonitoredServer,
-    checks: &'c [Option<MonitoredCheck>],
-) -> Option<(&'c Reason, Evidence)> {
-    let own = server.checks().flat_map(|number| &checks[number as usize]);
+fn failed_probe<'c>(server: &MonitoredServer, checks: &'c CheckSet) -> Option<(&'c Reason, Evidence)> {
+    let own = checks.of(server);
     let failed = own.filter_map(|check| Some((check.suspicion()?, check)));
     let (reason, _) = failed.clone().min_by_key(|(reason, _)| **reason != Reason::Refused)?;
     Some((reason, failed.map(|(reason, check)| Evidence::of(reason, check)).max()?))
@@ -218,7 +191,7 @@ fn failed_probe<'c>(
 pub(in crate::monitor) fn apply(
     service: &mut MonitoredService,
     diverted: &[u32],
-    checks: &[Option<MonitoredCheck>],
+    checks: &CheckSet,
     events: &mut Vec<Event>,
 ) {
     let has_persistence = service.config().persistence.is_some();

@@ -26,6 +26,10 @@ impl Services {
         &self.all
     }
 
+    pub(in crate::monitor) fn server(&self, id: ServerId) -> &MonitoredServer {
+        self[id.vs].server(id.rs)
+    }
+
     /// Marks a virtual server and returns it for modification.
     pub(in crate::monitor) fn edit(&mut self, vs: u32) -> &mut MonitoredService {
         self.dirty.insert(vs);

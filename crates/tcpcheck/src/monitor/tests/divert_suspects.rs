@@ -8,7 +8,7 @@ impl Fixture {
     /// Sets the suspicion of a check and returns the servers of port 80.
     fn suspect(&mut self, check: u32, reason: Option<Reason>) -> String {
         self.monitor.set_suspicion(check, reason);
-        self.monitor.set_has_witness(check, true);
+        self.monitor.checks.set_has_witness(check, true);
         self.flush();
         self.servers(80)
     }
@@ -118,7 +118,7 @@ fn ten_seconds_of_silence_are_strong_evidence() {
     b.pass_server("10.0.0.1");
     b.suspect(0, Some(Reason::TimedOut));
     let tables = [(); 2].map(|()| {
-        let end = b.monitor.check(0).unwrap().state.due() + Duration::from_secs(5);
+        let end = b.monitor.checks.get(0).unwrap().state.due() + Duration::from_secs(5);
         b.monitor.observe(0, Outcome::Fail(Reason::TimedOut), end);
         b.flush();
         b.servers(80)

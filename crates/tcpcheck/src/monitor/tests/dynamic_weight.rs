@@ -47,7 +47,7 @@ fn dynamic_weight_survives_restart_and_reload() {
     let text = text.replace("weight 1", "weight 5");
     let pass_with_weight = |weight| Outcome::Pass { latency: Duration::ZERO, weight };
     let mut before = Fixture::new(&text);
-    let misc = before.monitor.numbered_checks().find(|(_, c)| c.key.task.sets_weights()).unwrap().0;
+    let misc = before.monitor.checks.numbered().find(|(_, c)| c.key.task.sets_weights()).unwrap().0;
     before.monitor.observe(misc, pass_with_weight(Some(RequestedWeight::Is(0))), before.now);
     before.flush();
     assert_eq!(before.servers(80), "1=0 2=0");
@@ -59,7 +59,7 @@ fn dynamic_weight_survives_restart_and_reload() {
     let other = text.replace("/bin/one", "/bin/two");
     after.reload(&other);
     assert_eq!(after.servers(80), "1=0 2=0");
-    let misc = after.monitor.numbered_checks().find(|(_, c)| c.key.task.sets_weights()).unwrap().0;
+    let misc = after.monitor.checks.numbered().find(|(_, c)| c.key.task.sets_weights()).unwrap().0;
     after.monitor.observe(misc, pass_with_weight(None), after.now);
     after.flush();
     assert_eq!(after.servers(80), "1=5 2=5");

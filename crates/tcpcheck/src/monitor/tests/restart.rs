@@ -39,7 +39,7 @@ fn unknown_bfd_session_does_not_keep_server_down() {
         let mut b = Fixture::start(&of(bfd), before.table(), Options::default());
         assert_eq!(b.servers(80), "2");
         let is_bfd = |c: &MonitoredCheck| matches!(*c.key.task, Task::Bfd(_));
-        let check = b.monitor.numbered_checks().find(|(_, c)| is_bfd(c)).unwrap().0;
+        let check = b.monitor.checks.numbered().find(|(_, c)| is_bfd(c)).unwrap().0;
         b.monitor.observe(check, unknown.clone(), b.now);
         b.pass_server("10.0.0.1");
         assert_eq!(b.servers(80), then, "{bfd}");

@@ -26,7 +26,7 @@ fn saved_table(jitter_percent: u8) -> Fixture {
 /// Lets both checks pass for some intervals. Returns the time between their next attempts, as a part of the interval.
 fn offset_after(b: &mut Fixture, intervals: u32) -> f64 {
     b.run_checks(INTERVAL * intervals, |_, _| pass());
-    let [first, second] = [0, 1].map(|number| b.monitor.check(number).unwrap().state.due());
+    let [first, second] = [0, 1].map(|number| b.monitor.checks.get(number).unwrap().state.due());
     first.max(second).since(first.min(second)).div_duration_f64(INTERVAL)
 }
 
@@ -38,7 +38,7 @@ fn checks_of_a_saved_table_alternate_without_running_more_often() {
             let offset = offset_after(&mut b, intervals);
             assert!((0.4..0.6).contains(&offset), "{offset}");
         }
-        for check in b.monitor.checks() {
+        for check in b.monitor.checks.iter() {
             assert!((204..215).contains(&check.attempts.passed()), "{}", check.attempts.passed());
         }
     }

@@ -43,7 +43,7 @@ fn status_shows_last_outage_of_recovered_server() {
 #[test]
 fn shared_check_is_named_by_first_server() {
     let b = Fixture::new(&(pair("") + &pair("").replace("100 80", "100 81")));
-    let names: Vec<_> = b.monitor.checks().map(|c| b.monitor.server_of(c)).collect();
+    let names: Vec<_> = b.monitor.checks.iter().map(|c| b.monitor.server_of(c)).collect();
     assert_eq!(names[0], "10.0.0.100:80: real server 10.0.0.1:80 (and 1 other)");
 }
 

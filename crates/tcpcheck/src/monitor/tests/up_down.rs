@@ -30,7 +30,7 @@ fn services_share_one_check() {
         service(&format!("10.0.0.100 {p}"), "", &[format!("real_server 10.0.0.1 {p} {{ \n {check} \n }}")])
     });
     let mut b = Fixture::new(&text.concat());
-    assert_eq!(b.monitor.checks().count(), 1);
+    assert_eq!(b.monitor.checks.iter().count(), 1);
     b.fail_server("10.0.0.1");
     assert_eq!((b.servers(80).as_str(), b.servers(81).as_str()), ("", ""));
     b.pass_server("10.0.0.1");
@@ -43,7 +43,7 @@ fn all_checks_of_a_server_must_pass() {
         "TCP_CHECK { \n connect_port 81 \n retry 1 \n }\n TCP_CHECK { \n connect_port 82 \n retry 1 \n }";
     let text = service("10.0.0.100 80", "", &[format!("real_server 10.0.0.1 80 {{ \n {two} \n }}")]);
     let mut b = Fixture::new(&text);
-    assert_eq!(b.monitor.checks().count(), 2);
+    assert_eq!(b.monitor.checks.iter().count(), 2);
     for outcome in [pass(), fail(), fail()] {
         b.monitor.observe(1, outcome, b.now);
     }

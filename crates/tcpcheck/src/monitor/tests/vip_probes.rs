@@ -145,7 +145,7 @@ fn servers_that_must_pass_first_get_past_a_firewall() {
 fn own_address_does_not_count_while_the_probe_passes() {
     let mut b = start(2);
     assert_eq!(run(&mut b, &[LISTENS_ON_VIP; 2]), "1 2");
-    assert_eq!((has_logged(&b, "is down"), b.monitor.failures()), (false, 0));
+    assert_eq!((has_logged(&b, "is down"), b.monitor.checks.failures), (false, 0));
     run(&mut b, &[DEAD; 2]);
     assert!(!b.monitor.services()[0].quorum().is_reached);
     assert_eq!(run(&mut b, &[LISTENS_ON_VIP; 2]), "1 2");
@@ -154,7 +154,7 @@ fn own_address_does_not_count_while_the_probe_passes() {
 
 /// Returns the number of connections to each server's own address so far.
 fn connections(b: &Fixture) -> Vec<u64> {
-    let standbys = b.monitor.checks().filter(|check| matches!(*check.key.task, Task::Tcp(_)));
+    let standbys = b.monitor.checks.iter().filter(|check| matches!(*check.key.task, Task::Tcp(_)));
     standbys.map(|check| check.attempts.passed() + check.attempts.failed()).collect()
 }
 
@@ -216,7 +216,7 @@ fn all_probes_of_a_server_are_ignored_together() {
 fn without_rules_every_probe_counts() {
     let options = Options { via: Via::Vip, ..Options::default() };
     let mut b = Fixture::start(&file(2, ""), &Table::default(), options);
-    assert_eq!((run(&mut b, &[SILENT_VIP; 2]).as_str(), b.monitor.checks().count()), ("", 2));
+    assert_eq!((run(&mut b, &[SILENT_VIP; 2]).as_str(), b.monitor.checks.iter().count()), ("", 2));
 }
 
 /// Which checks a real server passes.
@@ -284,7 +284,7 @@ fn only_the_first_failure_of_a_probe_starts_its_standby() {
     let id = ServerId { vs: 0, rs: 0 };
     let probe = b.monitor.server(id).probe_check().unwrap();
     let (standby, _) =
-        b.monitor.numbered_checks().find(|(_, c)| c.is_idle && c.servers.contains(&id)).unwrap();
+        b.monitor.checks.numbered().find(|(_, c)| c.is_idle && c.servers.contains(&id)).unwrap();
 
     let starts =
         [pass(), fail(), fail()].map(|outcome| b.monitor.observe(probe, outcome, b.now).standby_starts);

@@ -287,7 +287,7 @@ proptest! {
                     prop_assert!(lists[at].shared_entry(server) > known, "the command is lost");
                 }
                 Step::Check(at, check, passes) => {
-                    let checks: Vec<_> = monitors[at].numbered_checks().map(|(number, _)| number).collect();
+                    let checks: Vec<_> = monitors[at].checks.numbered().map(|(number, _)| number).collect();
                     let outcome = if passes { Outcome::pass(Default::default()) } else { Outcome::Fail(Reason::Refused) };
                     monitors[at].observe(*check.get(&checks), outcome, Time::ZERO);
                     monitors[at].settle();

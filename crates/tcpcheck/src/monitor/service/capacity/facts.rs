@@ -5,12 +5,13 @@ use lvs_core::time::Time;
 
 use super::FailOpenEffect;
 use crate::checks::response_times::Pace;
+use crate::monitor::CheckSet;
+use crate::monitor::MonitoredService;
 use crate::monitor::check::responses::{Response, has_error, responds};
 use crate::monitor::check::{overdue_checks, patient_checks};
 use crate::monitor::server::real_server::Failure;
 use crate::monitor::server::steadiness::Recovery;
 use crate::monitor::service::divert_suspects;
-use crate::monitor::{MonitoredCheck, MonitoredService};
 
 pub(in crate::monitor) struct ServiceFacts {
     pub servers: Vec<ServerFacts>,
@@ -71,7 +72,7 @@ impl ServiceFacts {
 
 pub(in crate::monitor) fn collect(
     service: &MonitoredService,
-    checks: &[Option<MonitoredCheck>],
+    checks: &CheckSet,
     keeps_bound_clients: bool,
     now: Time,
 ) -> ServiceFacts {

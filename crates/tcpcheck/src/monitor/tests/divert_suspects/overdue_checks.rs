@@ -20,7 +20,7 @@ impl Fixture {
     fn suspecting_after(values: &str, text: &str, options: Options) -> Self {
         let mut b =
             Self::start(text, &Table::default(), Options { suspect_after: limits(values), ..options });
-        for check in 0..b.monitor.check_count() as u32 {
+        for check in 0..b.monitor.checks.end() as u32 {
             b.monitor.observe(check, pass(), b.now);
         }
         b.flush();
@@ -149,7 +149,7 @@ fn services_that_share_a_check_have_their_own_limits() {
     let on_port = |port: &str| pair("").replace("10.0.0.100 80", port).replace("DR", "NAT");
     let text = pair("") + &on_port("10.0.0.100 81") + &on_port("10.0.0.100 82");
     let mut b = Fixture::suspecting_after("10.0.0.100:80=500ms 10.0.0.100:81=2s", &text, Options::default());
-    assert_eq!(b.monitor.check_count(), 2);
+    assert_eq!(b.monitor.checks.end(), 2);
 
     for (millis, expected) in [(500, ["1=0 2", "1 2", "1 2"]), (2000, ["1=0 2", "1=0 2", "1 2"])] {
         b.wait_for(0, millis);
