@@ -32,7 +32,7 @@ impl Counters {
     pub(crate) fn read(client: &mut Client, monitor: &Monitor) -> Result<Self, IpvsError> {
         let mut counters = Self::default();
         client.services(|state| _ = counters.services.insert(state.key, state.stats))?;
-        for key in monitor.all_keys().filter(|key| counters.services.contains_key(key)) {
+        for key in monitor.services.all_keys().filter(|key| counters.services.contains_key(key)) {
             client.servers(&key, |state| _ = counters.servers.insert((key, state.endpoint), state))?;
         }
         Ok(counters)

@@ -42,7 +42,7 @@ impl DrainRequest {
         for &server in &servers {
             // A drain outlasts the deletion of its server, and must still be able to end.
             let ends_drain = mode.is_none() && drains.without(server) != drains;
-            if !ends_drain && monitor.services_with(server).next().is_none() {
+            if !ends_drain && monitor.services.with_server(server).next().is_none() {
                 return Err(RequestError::UnknownServer(server));
             }
             if mode.is_none() && !ends_drain {
@@ -57,7 +57,7 @@ impl DrainRequest {
             }
         }
         if require_quorum {
-            let mut services = servers.iter().flat_map(|server| monitor.services_with(*server));
+            let mut services = servers.iter().flat_map(|server| monitor.services.with_server(*server));
             if let Some(index) = services.find(|index| monitor.takes_needed_capacity(*index, &drains)) {
                 return Err(RequestError::NoQuorum(name(&monitor.config().virtual_servers[index])));
             }
@@ -69,7 +69,7 @@ impl DrainRequest {
     /// Validates the drain of a roll. It requires the quorum, except for a server that `--fail-open` keeps beside others.
     pub(crate) fn for_roll(monitor: &Monitor, server: Drained) -> Result<Self, RequestError> {
         let mut request = Self::new(monitor, vec![server], Some(DrainMode::Graceful), false)?;
-        for index in monitor.services_with(server) {
+        for index in monitor.services.with_server(server) {
             let drains = &request.drains;
             if monitor.takes_needed_capacity(index, drains) && !monitor.can_spare_kept_servers(index, drains)
             {
@@ -120,7 +120,7 @@ impl DrainRequest {
             return format!("{server} was not drained\n");
         }
 
-        let services = pluralize(monitor.services_with(server).count(), "service");
+        let services = pluralize(monitor.services.with_server(server).count(), "service");
         let Some(mode) = self.mode else { return format!("{server} resumed in {services}\n") };
         let mut text = match mode {
             DrainMode::Graceful => format!("{server} drained in {services}; its connections go on\n"),
@@ -134,7 +134,7 @@ impl DrainRequest {
                  to prevent that, drain it on the master\n"
             );
         }
-        for index in monitor.services_with(server) {
+        for index in monitor.services.with_server(server) {
             let vs = &monitor.config().virtual_servers[index];
             let warnings = [quorum_warning(monitor, index), scheduler_warning(vs, mode)];
             text.extend(

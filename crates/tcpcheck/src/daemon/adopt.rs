@@ -77,7 +77,8 @@ impl Daemon {
     /// Adopts the edits in the services that are about to be written. No resync would see them afterwards.
     fn adopt_before_write(&mut self, now: Time) -> Option<Access> {
         let (rules, kernel) = (self.rules.as_mut()?, self.kernel.as_mut()?);
-        let mut keys = self.monitor.changing_keys().chain(self.planner.expiring(now)).copied().peekable();
+        let mut keys =
+            self.monitor.services.changing_keys().chain(self.planner.expiring(now)).copied().peekable();
         if keys.peek().is_none() || !rules.accepts_outside_edits() {
             return None;
         }
@@ -122,7 +123,7 @@ impl Daemon {
     pub(super) fn store_outside_edits(&mut self, now: Time) {
         let Some(kernel) = &mut self.kernel else { return };
         let access = self.rules.as_mut().and_then(|rules| rules.try_lock(now).ok());
-        let (_, edits) = kernel.read_services(self.monitor.all_keys().collect());
+        let (_, edits) = kernel.read_services(self.monitor.services.all_keys().collect());
         if edits.is_empty() {
             return;
         }
@@ -154,9 +155,9 @@ impl Daemon {
         }
 
         let Some(kernel) = &mut self.kernel else { return String::new() };
-        let is_ours = |key: &_| self.monitor.all_keys().any(|own| own == *key);
+        let is_ours = |key: &_| self.monitor.services.all_keys().any(|own| own == *key);
         let is_reverted = match op {
-            Op::Flush => self.monitor.all_keys().next().is_some(),
+            Op::Flush => self.monitor.services.all_keys().next().is_some(),
             Op::DelService(key) => is_ours(key),
             _ => shares && may_be_kept(op) && op.service().is_some_and(is_ours),
         };
@@ -174,7 +175,7 @@ impl Daemon {
             return String::new();
         }
         kernel.note(op, now);
-        let effect = self.monitor.record_manual_edit(op);
+        let effect = self.monitor.services.record_manual_edit(op);
         effect.iter().for_each(|effect| log::info!("{}", log_line(op, *effect)));
         self.cycle(now);
         effect
@@ -200,7 +201,7 @@ fn record_manual_edits(monitor: &mut Monitor, edits: &[Edit]) {
     let is_handover_weight =
         |op: &&Op| may_be_handover && matches!(op, Op::EditServer(.., Server { weight: 0, .. }));
     let kept = edits.iter().map(|edit| &edit.op).filter(|op| !is_handover_weight(op));
-    let lines = kept.filter_map(|op| Some(log_line(op, monitor.record_manual_edit(op)?))).collect();
+    let lines = kept.filter_map(|op| Some(log_line(op, monitor.services.record_manual_edit(op)?))).collect();
     shortened(lines).for_each(|line| log::info!("{line}"));
 }
 

@@ -46,7 +46,7 @@ impl Daemon {
         self.debounce.written(now);
         let has_read_all = self.kernel.as_ref().is_some_and(Kernel::has_read_all);
         if has_read_all {
-            self.monitor.mark_all();
+            self.monitor.services.mark_all();
         }
         let Changes { services, is_unsaved, reports } = self.monitor.settle();
         let (wanted, sysctls, notes) = self.plan(services, now);
@@ -82,7 +82,7 @@ impl Daemon {
     /// Plans for the virtual servers that have changed. Returns what to write, and the lines to log afterwards.
     fn plan(&mut self, changed: Vec<u32>, now: Time) -> (Option<WantedTable>, SysctlPlan, Vec<String>) {
         let Self { monitor, planner, kernel, .. } = self;
-        let gone = monitor.take_gone();
+        let gone = monitor.services.take_gone();
         let is_listed = |id: &_| kernel.as_ref().is_some_and(|kernel| kernel.lists(id, now));
         planner.update(monitor, (changed, gone), self.rolls.moves(), is_listed, now);
 

@@ -61,7 +61,7 @@ fn first_table(
     local_vips: Option<&LocalVips>,
 ) -> anyhow::Result<WantedTable> {
     let (mut planner, now) = (Planner::default(), Time::ZERO);
-    let changes = (monitor.settle().services, monitor.take_gone());
+    let changes = (monitor.settle().services, monitor.services.take_gone());
     planner.update(monitor, changes, &Moves::default(), |id| lists(found, id), now);
     let host = Host { nodest: Control::Ours, template: Control::Ours, can_flush: true, ..Host::default() };
     planner.decide(monitor, &Reads::default(), &Observed { host, ..Observed::default() }, now);

@@ -279,7 +279,7 @@ impl Daemon {
     /// Recreates deleted files in /run/lvs. Without the lock file, a second daemon could claim the same services.
     fn restore_files(&mut self, now: Time) {
         let Some(kernel) = &mut self.kernel else { return };
-        if let Err(e) = kernel.owner.renew(self.monitor.all_keys().collect()) {
+        if let Err(e) = kernel.owner.renew(self.monitor.services.all_keys().collect()) {
             log::error!("the daemon's lock file was deleted and cannot be recreated: {e}");
         }
         if let Some(rules) = &mut self.rules {

@@ -64,7 +64,7 @@ impl LocalAddresses {
         match (self.is_by_vip.then(LocalVips::read), &mut self.local_vips) {
             (Some(Ok(new)), Some(local_vips)) => {
                 if local_vips.update(new, now) {
-                    monitor.mark_all();
+                    monitor.services.mark_all();
                 }
             }
             (Some(Ok(new)), none) => *none = Some(new),
@@ -92,7 +92,7 @@ impl LocalAddresses {
     /// Ends the transition periods of the VIPs that have moved.
     pub(super) fn tick(&mut self, monitor: &mut Monitor, now: Time) {
         if self.local_vips.as_mut().is_some_and(|local_vips| local_vips.tick(now)) {
-            monitor.mark_all();
+            monitor.services.mark_all();
         }
     }
 }

@@ -163,7 +163,7 @@ fn with_options(saved_state: SavedState, args: &WatchArgs) -> DaemonState {
 /// Records the owned services in the lock file, if /run was full when they were claimed.
 fn record_claim(owner: &ServiceOwner, monitor: &Monitor) -> anyhow::Result<()> {
     if !owner.is_recorded() {
-        owner.change(monitor.all_keys().collect())?;
+        owner.change(monitor.services.all_keys().collect())?;
     }
     ensure!(
         owner.is_recorded(),

@@ -25,7 +25,7 @@ impl Daemon {
         let flush = *self.monitor.config().global.flush_on_stop;
         let clears = self.source.args.clear_on_exit || flush != FlushOnStop::Nothing;
         if self.source.args.by_vip && !clears {
-            self.monitor.mark_all();
+            self.monitor.services.mark_all();
             self.write(clock::now());
         }
         match &mut self.kernel {

@@ -276,7 +276,8 @@ impl Daemon {
         }
         memory::trim();
         memory::drop_code_pages();
-        let (checks, services) = (self.monitor.checks.iter().count(), self.monitor.all_keys().count());
+        let (checks, services) =
+            (self.monitor.checks.iter().count(), self.monitor.services.all_keys().count());
         log::info!("watching {} with {}", pluralize(services, "service"), pluralize(checks, "check"));
         self.runtime.systemd.ready();
         self.update_systemd();
@@ -285,7 +286,8 @@ impl Daemon {
     /// Logs the services that startup removes because they left the configuration while the daemon was stopped.
     fn log_removed_services(&self) {
         if self.kernel.is_some() {
-            let lines = self.monitor.leaving().map(|key| format!("{key}: no longer in the file, removed"));
+            let lines =
+                self.monitor.services.leaving().map(|key| format!("{key}: no longer in the file, removed"));
             shortened(lines.collect()).for_each(|line| log::info!("{line}"));
         }
     }

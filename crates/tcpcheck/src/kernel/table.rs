@@ -96,7 +96,7 @@ impl Kernel {
     /// Applies the settings of a start or reload. Its services are written by the next cycle.
     pub(crate) fn configure(&mut self, monitor: &Monitor, now: Time) {
         let Reconciler { ipvs: client, mirror, .. } = &mut self.reconciler;
-        self.own = monitor.all_keys().collect();
+        self.own = monitor.services.all_keys().collect();
         self.has_other_servers = true;
         self.sorts |= monitor.options().is_editable;
         self.timeouts.set(client, monitor.config().global.timeouts.map(|timeouts| *timeouts));

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use lvs_core::conf::Config;
-use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::text::pluralize;
 use lvs_core::time::Time;
 
@@ -27,7 +26,7 @@ pub(crate) struct Monitor {
     pub(super) config: Arc<Config>,
     pub(super) options: Options,
     pub(super) order: Arc<ServerOrder>,
-    pub(super) services: Services,
+    pub services: Services,
     pub checks: CheckSet,
     /// When the latest attempt of any check has finished.
     pub(super) last_outcome_at: Time,
@@ -36,12 +35,6 @@ pub(crate) struct Monitor {
     pub(super) keeps_bound_clients: bool,
     /// The virtual servers that had an overdue real server when they were last settled.
     pub(super) overdue_services: BTreeSet<u32>,
-    /// True if the manual edits, kept servers or blocked probes of a virtual server have changed since the state file was written.
-    pub(super) is_unsaved: bool,
-    /// Services to remove with the next table update.
-    pub(super) gone: BTreeSet<ServiceKey>,
-    /// Owned services whose configuration blocks were skipped because of errors. They are left unchanged.
-    pub(super) reserved: BTreeSet<ServiceKey>,
     /// The events that the next `settle` returns.
     pub(super) events: Vec<Event>,
     pub(super) slow_starts: slow_start::SlowStarts,
@@ -94,16 +87,6 @@ impl Monitor {
     /// Returns the order in which real servers are added to the table.
     pub(crate) fn order(&self) -> &Arc<ServerOrder> {
         &self.order
-    }
-
-    /// Iterates over all configured IPVS services.
-    pub(crate) fn all_keys(&self) -> impl Iterator<Item = ServiceKey> {
-        self.services().iter().flat_map(MonitoredService::keys).copied()
-    }
-
-    /// Iterates over the services that the next table update removes.
-    pub(crate) fn leaving(&self) -> impl Iterator<Item = ServiceKey> {
-        self.gone.iter().copied()
     }
 
     /// Names the first real server of a check for the log, with the number of other servers that share the check.

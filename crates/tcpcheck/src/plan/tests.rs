@@ -90,7 +90,7 @@ impl Director {
         if let Some(vips) = &mut self.cycle.local_vips {
             let has_settled = vips.tick(self.now);
             if holds_vip.is_some_and(|holds| vips.update(local_vips(holds), self.now)) || has_settled {
-                self.monitor.mark_all();
+                self.monitor.services.mark_all();
             }
         }
         self.write_changes();
@@ -99,7 +99,7 @@ impl Director {
     /// Returns the operations of a resync.
     fn resync(&mut self) -> Vec<Op> {
         self.cycle.reconciler.replace(self.cycle.kernel.table());
-        self.monitor.mark_all();
+        self.monitor.services.mark_all();
         self.write_changes()
     }
 

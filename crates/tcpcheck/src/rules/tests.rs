@@ -145,7 +145,7 @@ impl Daemon {
     fn adopt_all(&mut self, access: &Access, now: Time) -> Option<Parsed> {
         let (found, outside) = self.read_kernel();
         self.cycle.reconciler.replace(found);
-        self.monitor.mark_all();
+        self.monitor.services.mark_all();
         if self.rules.has_stored_edits(now) {
             self.rules.take_stored_edits(access, outside, (RESYNC_INTERVAL, BTreeSet::new()), now)
         } else {

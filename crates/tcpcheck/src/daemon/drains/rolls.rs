@@ -134,7 +134,7 @@ impl Rolls {
 
 fn certain_visibility(monitor: &Monitor, server: Drained, cluster: &Confirmations) -> Visibility {
     // A firewall mark has no VIP, so only vrrpd knows whether its clients pass through this director.
-    let has_mark = monitor.table_entries(server).any(|(key, _)| is_mark(&key));
+    let has_mark = monitor.services.table_entries(server).any(|(key, _)| is_mark(&key));
     if cluster.is_starting || (has_mark && !cluster.is_master) {
         return Visibility::None;
     }
@@ -146,6 +146,6 @@ pub(super) fn visibility(monitor: &Monitor, server: Drained, cluster: &Confirmat
     let (Ok(host), Ok(state)) = (LocalVips::read(), roll_state(monitor, server)) else {
         return Visibility::None;
     };
-    let keys: Vec<_> = monitor.table_entries(server).map(|(key, _)| key).collect();
+    let keys: Vec<_> = monitor.services.table_entries(server).map(|(key, _)| key).collect();
     Visibility::of(&keys, |vip| host.directs(vip, &state.real_servers), cluster)
 }

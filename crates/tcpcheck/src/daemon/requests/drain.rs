@@ -36,7 +36,7 @@ impl Daemon {
     /// Replaces the drain list, and writes the table. The new states of `servers` replace their manual edits.
     fn apply_drains(&mut self, drains: DrainList, servers: &[Drained], now: Time) {
         for server in servers {
-            self.monitor.replace_manual_edits(*server);
+            self.monitor.services.replace_manual_edits(*server);
         }
         self.monitor.set_drains(drains, now);
         self.rolls.review_soon(now);
@@ -129,7 +129,8 @@ impl Daemon {
     /// Fails if the sysctls that would move the clients of `servers` are read-only, or would move other clients too.
     pub(super) fn can_move(&mut self, servers: &[Drained], now: Time) -> Result<(), RequestError> {
         let kernel = self.kernel.as_mut().ok_or(RequestError::NoTable)?;
-        let entries: Vec<_> = servers.iter().flat_map(|server| self.monitor.table_entries(*server)).collect();
+        let entries: Vec<_> =
+            servers.iter().flat_map(|server| self.monitor.services.table_entries(*server)).collect();
         let nodest = IpvsSysctl::ExpireNodestConn;
         if sysctls::control(nodest) == Control::Off
             && !sysctls::may_loop(entries.iter().map(|(_, server)| server.addr))

@@ -167,7 +167,7 @@ impl Daemon {
         let compare = |rules| self.checksums.compared_state(rules, &self.monitor, self.rolls.is_running());
         let compared = self.rules.as_ref().map(compare);
         let mut status = Status { config, unsaved_changes, compared, ..self.status(request.is_trusted) };
-        status.unused_checks = self.source.args.unused(&Vec::from_iter(self.monitor.all_keys()));
+        status.unused_checks = self.source.args.unused(&Vec::from_iter(self.monitor.services.all_keys()));
         if !request.is_trusted {
             mask_options(&mut status);
         }

@@ -80,7 +80,7 @@ impl Announcement {
         self.quorums = quorums.collect();
 
         let served = served(monitor, |_| true);
-        let known = monitor.all_keys().chain(leaving.iter().copied());
+        let known = monitor.services.all_keys().chain(leaving.iter().copied());
         let lost = known.filter_map(|key| vip(&key)).filter(|vip| !served.contains(vip)).collect();
         let gone = self.announcer.withdraw(&lost);
         log_vips(&gone, &format!("withdrawn from {}", self.announcer.interface));
@@ -129,7 +129,7 @@ impl Announcement {
     /// Withdraws all VIPs at shutdown, and keeps forwarding until the routers have switched to other directors.
     /// Then stops the sync daemons.
     pub(in crate::daemon) fn end(mut self, monitor: &Monitor) {
-        let vips: BTreeSet<IpAddr> = monitor.all_keys().filter_map(|key| vip(&key)).collect();
+        let vips: BTreeSet<IpAddr> = monitor.services.all_keys().filter_map(|key| vip(&key)).collect();
         let gone = self.announcer.withdraw(&vips);
         self.announcer.set_local_routes(&gone.iter().copied().collect(), true);
         log_vips(&gone, &format!("withdrawn from {}", self.announcer.interface));
@@ -147,7 +147,8 @@ pub(in crate::daemon) fn clean_up(left: HostChanges, monitor: &Monitor, current:
         sync_daemons::stop_leftovers(sync_id);
     }
 
-    let vips = monitor.all_keys().chain(monitor.leaving()).filter_map(|key| vip(&key)).collect();
+    let vips =
+        monitor.services.all_keys().chain(monitor.services.leaving()).filter_map(|key| vip(&key)).collect();
     let mut old = left.announced;
     if let Some(Announcement { announcer, .. }) = current {
         announcer.set_local_routes(&vips, false);

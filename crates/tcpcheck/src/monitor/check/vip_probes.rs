@@ -171,7 +171,7 @@ impl Monitor {
         if probe == before {
             return false;
         }
-        self.is_unsaved |= (probe.role == Role::Blocked) != (before.role == Role::Blocked);
+        self.services.is_unsaved |= (probe.role == Role::Blocked) != (before.role == Role::Blocked);
         warnings.extend(self.first_blocked_warning(id.vs, probe));
         self.services.edit_server(id).set_probe(probe);
         probe.ignored() != before.ignored()

@@ -89,7 +89,8 @@ impl Monitor {
         let each = config.virtual_servers.iter().zip(&keys);
         let serving: Vec<_> = each.clone().map(|(vs, keys)| desired::serving(vs, keys, found)).collect();
         let weights: Vec<_> = each.map(|(vs, keys)| desired::table_weights(vs, keys, found)).collect();
-        let mut monitor = Self { gone, reserved, options, drains: saved_state.drains, ..Self::default() };
+        let services = Services::inherited(gone, reserved);
+        let mut monitor = Self { services, options, drains: saved_state.drains, ..Self::default() };
 
         // A server that the administrator removed is missing from the table but is not down.
         let changed = manually_edited(&config, &keys, &saved_state.edits);
@@ -137,8 +138,10 @@ impl Monitor {
 
         monitor.update_all(now);
         commands.extend(standby_checks::stop_unneeded(&mut monitor.checks, &monitor.services, now));
-        monitor.restore_manual_edits(saved_state.edits, found);
-        monitor.restore_service_edits(saved_state.service_edits.into_iter().filter(|edit| edit.is_in(found)));
+        monitor.services.restore_manual_edits(saved_state.edits, found);
+        monitor
+            .services
+            .restore_service_edits(saved_state.service_edits.into_iter().filter(|edit| edit.is_in(found)));
         monitor.restore_steadiness(now);
         monitor.continue_slow_starts(&weights, now);
         monitor.add_startup_events(&serving);
@@ -150,11 +153,11 @@ impl Monitor {
         SavedState {
             kept: self.saved_names(|server| server.health().kept),
             blocked_probes: self.saved_names(|server| server.probe().role == Role::Blocked),
-            owned: self.all_keys().chain(self.reserved.iter().copied()).collect(),
+            owned: self.services.owned(),
             was_quiescent: self.options.quiesces(),
             drains: self.drains.clone(),
-            edits: self.manual_edits().map(|(op, weight)| (op.clone(), weight)).collect(),
-            service_edits: self.service_edits().cloned().collect(),
+            edits: self.services.manual_edits().map(|(op, weight)| (op.clone(), weight)).collect(),
+            service_edits: self.services.service_edits().cloned().collect(),
             ..SavedState::default()
         }
     }
@@ -195,10 +198,6 @@ impl Monitor {
         quorum: impl Fn(u32, &[ServiceKey]) -> Quorum,
         server: impl Fn(ServerId) -> MonitoredServer,
     ) {
-        for key in keys.iter().flatten() {
-            self.gone.remove(key);
-            self.reserved.remove(key);
-        }
         if self.options.compatibility.adds_servers_in_file_order() {
             self.order = Arc::new(ServerOrder::of_file(&config, &keys));
         }
@@ -208,8 +207,7 @@ impl Monitor {
             let quorum = quorum(vs, &keys);
             services.push(MonitoredService::new(&self.config, vs, keys, &self.options, quorum, &server));
         }
-        self.services = Services::new(services);
-        self.is_unsaved = true;
+        self.services.set(services);
     }
 
     /// Sets the state of every real server from its checks and the list of drained servers.
@@ -252,5 +250,9 @@ pub(in crate::monitor) fn manually_edited(
 ) -> BTreeSet<ServerId> {
     let owners = edit::owners(keys.iter().map(Vec::as_slice));
     let places = changes.iter().filter_map(|(op, _)| edit::entry_key(op));
-    places.filter_map(|entry_key| edit::find(config, *owners.get(&entry_key.0)?, entry_key)).collect()
+    let find = |entry_key: (ServiceKey, Endpoint)| {
+        let vs = *owners.get(&entry_key.0)?;
+        edit::find(&config.virtual_servers[vs as usize], vs, entry_key)
+    };
+    places.filter_map(find).collect()
 }

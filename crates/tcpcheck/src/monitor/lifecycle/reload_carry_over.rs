@@ -17,7 +17,7 @@ use crate::monitor::check::monitored_check::WasUp;
 use crate::monitor::check::{changed_checks, standby_checks};
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::service::deferred_mh_services::DeferredServices;
-use crate::monitor::{EngineCommand, Monitor, MonitoredCheck, MonitoredServer, MonitoredService};
+use crate::monitor::{EngineCommand, Monitor, MonitoredCheck, MonitoredServer};
 
 /// A snapshot of the active configuration and checks, for comparison during a reload.
 pub(crate) struct CurrentConfig {
@@ -74,15 +74,15 @@ impl Monitor {
         let suspended = std::mem::take(&mut self.checks.suspended);
         self.deferred = DeferredServices::default();
         self.overdue_services.clear();
-        let edits = self.manual_edits().map(|(op, weight)| (op.clone(), weight)).collect();
-        let service_edits: Vec<_> = self.service_edits().cloned().collect();
+        let edits = self.services.manual_edits().map(|(op, weight)| (op.clone(), weight)).collect();
+        let service_edits: Vec<_> = self.services.service_edits().cloned().collect();
         let on_trial: Vec<_> = self
             .services()
             .iter()
             .map(|service| changed_checks::is_on_trial(service, &self.checks))
             .collect();
-        let old = std::mem::take(&mut self.services);
-        let old_server = |id| before.real_server(id).map(|id| old[id.vs].server(id.rs));
+        let old = self.services.take();
+        let old_server = |id| before.real_server(id).map(|id| old[id.vs as usize].server(id.rs));
         let known = |id| match old_server(id) {
             Some(old) => Some(old.health().up),
             None => failed.contains(&id).then_some(false),
@@ -90,12 +90,12 @@ impl Monitor {
 
         let mut commands = Vec::new();
         let checks = self.carry_over(checks, &suspended, &known, seed, now, &mut commands);
-        self.gone.extend(old.all().iter().flat_map(MonitoredService::keys));
         // A reload accepts only a configuration without errors, so no block is skipped any more.
         if !is_edit {
-            self.gone.append(&mut self.reserved);
+            self.services.release_reserved();
         }
-        let quorum = |vs, _: &[_]| before.virtual_server(vs).map(|vs| old[vs].quorum()).unwrap_or_default();
+        let quorum =
+            |vs, _: &[_]| before.virtual_server(vs).map(|vs| old[vs as usize].quorum()).unwrap_or_default();
         // With `--rules`, ipvsctl has already given clients to a new server, such as a kept one after `-C` and `-R`.
         let serves_at_once =
             self.options.keeps_last_server && !config.virtual_servers.iter().any(|vs| *vs.alpha);
@@ -105,11 +105,11 @@ impl Monitor {
         });
         for vs in 0..self.services().len() as u32 {
             if let Some(old_vs) = before.virtual_server(vs) {
-                self.services.edit(vs).continue_fail_open(&old[old_vs]);
+                self.services.edit(vs).continue_fail_open(&old[old_vs as usize]);
             }
         }
-        self.restore_manual_edits(edits, &Table::default());
-        self.restore_service_edits(service_edits);
+        self.services.restore_manual_edits(edits, &Table::default());
+        self.services.restore_service_edits(service_edits);
         self.checks.reserve(checks.len());
         let kept: HashSet<u32> = checks.iter().filter_map(|(number, _)| *number).collect();
         let mut free = (0..).filter(|number| !kept.contains(number));

@@ -2,14 +2,10 @@
 
 use std::sync::Arc;
 
-use lvs_core::addr::Endpoint;
-use lvs_core::conf::model::VirtualServer;
-use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::config::build_checks::{ServerId, servers};
-use crate::config::entry_endpoint;
 use crate::config::options::FailOpen;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::event::EventKind;
@@ -23,7 +19,7 @@ impl Monitor {
 
     /// Iterates over the evacuated servers that are still configured.
     pub(crate) fn evacuated(&self) -> impl Iterator<Item = &Drained> {
-        self.drains.evacuated().iter().filter(|server| self.services_with(**server).next().is_some())
+        self.drains.evacuated().iter().filter(|server| self.services.with_server(**server).next().is_some())
     }
 
     /// Iterates over the servers of persistent services that a roll has drained, and that are not evacuated.
@@ -33,7 +29,7 @@ impl Monitor {
             service.keys().iter().any(|key| service.options(key).persistence.is_some())
         };
         let rolling = self.drains.of_rolls().difference(self.drains.evacuated()).copied();
-        rolling.filter(move |server| self.services_with(*server).any(is_sticky))
+        rolling.filter(move |server| self.services.with_server(*server).any(is_sticky))
     }
 
     /// Returns the numbers of the running checks that keep a server down where it is not drained.
@@ -49,28 +45,6 @@ impl Monitor {
 
         checks.retain(|number| self.checks.get(*number).is_some_and(|check| !check.state.is_up()));
         checks
-    }
-
-    /// Returns the indexes of the virtual servers that contain this real server.
-    pub(crate) fn services_with(&self, server: Drained) -> impl Iterator<Item = usize> {
-        let list = DrainList::default().with(server, DrainMode::Graceful);
-        let covered = move |vs: &VirtualServer| vs.real_servers.iter().any(|s| list.contains(*s.endpoint));
-        self.config
-            .virtual_servers
-            .iter()
-            .enumerate()
-            .filter(move |(_, vs)| covered(vs))
-            .map(|(index, _)| index)
-    }
-
-    /// Returns the IPVS table entries of a real server. Their ports may differ from the configured one.
-    pub(crate) fn table_entries(&self, server: Drained) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
-        let list = DrainList::default().with(server, DrainMode::Graceful);
-        let covered = servers(&self.config).filter(move |(_, _, s)| list.contains(*s.endpoint));
-        covered.flat_map(|(id, _, s)| {
-            let keys = self.services[id.vs].keys().iter();
-            keys.map(|key| (*key, entry_endpoint(s, key)))
-        })
     }
 
     /// Returns true if `drains` takes a working server from this virtual server, and the rest does not make a quorum.
@@ -141,7 +115,7 @@ impl Monitor {
         let rolls = self.drains.of_rolls().symmetric_difference(drains.of_rolls());
         let evacuations = self.drains.evacuated().symmetric_difference(drains.evacuated());
         let affected: Vec<_> =
-            rolls.chain(evacuations).flat_map(|server| self.services_with(*server)).collect();
+            rolls.chain(evacuations).flat_map(|server| self.services.with_server(*server)).collect();
         for vs in affected {
             self.services.edit(vs as u32);
         }
@@ -152,7 +126,7 @@ impl Monitor {
                 continue;
             }
             self.services.edit_server(id).set_drain_mode(mode, now);
-            self.forget_manual_edits(id);
+            self.services.forget_manual_edits(id);
             let kind = match mode {
                 Some(DrainMode::Graceful) => EventKind::Drained,
                 Some(DrainMode::Now) => EventKind::Removed,

@@ -14,7 +14,7 @@ impl Monitor {
     /// Returns the weight requested by `misc_dynamic` checks and FILE_CHECKs, if any. As in keepalived, each check adds the
     /// difference between its requested weight and the configured weight.
     pub(crate) fn weight(&self, id: ServerId) -> Option<u32> {
-        let server = &self.config.virtual_servers[id.vs as usize].real_servers[id.rs as usize];
+        let server = self.services.configured(id);
         let configured = i64::from(*server.weight);
         let offsets = self.checks_of(id).filter_map(|c| c.weight).map(|asked| match asked {
             RequestedWeight::Is(weight) => i64::from(weight) - configured,

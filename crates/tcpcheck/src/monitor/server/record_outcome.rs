@@ -115,7 +115,7 @@ impl Monitor {
 
     /// The address and port of a real server in the configuration.
     pub(crate) fn endpoint(&self, id: ServerId) -> Endpoint {
-        *self.config.virtual_servers[id.vs as usize].real_servers[id.rs as usize].endpoint
+        *self.services.configured(id).endpoint
     }
 
     /// Sets the state of a real server from its checks.
@@ -140,7 +140,7 @@ impl Monitor {
     /// Describes the outage of a real server that has just gone down. Returns `None` if it is up, or had no clients.
     fn failure(&self, id: ServerId) -> Option<Failure> {
         let server = self.server(id);
-        let weight = *self.services[id.vs].config().real_servers[id.rs as usize].weight;
+        let weight = *self.services.configured(id).weight;
         if !server.serves() || server.health().drained || weight == 0 {
             return None;
         }
@@ -165,7 +165,7 @@ impl Monitor {
         let is_deferred = self.deferred.contains(id.vs);
         let kind = match reason {
             Some(why) => {
-                self.forget_manual_edits(id);
+                self.services.forget_manual_edits(id);
                 EventKind::Down(id, endpoint, why)
             }
             None if is_deferred && server.died().is_none() => return self.deferred.passed.push(id),

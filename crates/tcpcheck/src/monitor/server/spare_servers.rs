@@ -9,7 +9,7 @@ impl Monitor {
     /// Returns false if replacing the drain list with `drains` would take the quorum of one of the server's services, even
     /// if all servers were healthy.
     pub(crate) fn can_spare(&self, server: Drained, drains: &DrainList) -> bool {
-        for index in self.services_with(server) {
+        for index in self.services.with_server(server) {
             let service = &self.services()[index];
             let left = capacity(service, drains);
             if left < needed_capacity(service) && left < capacity(service, self.drains()) {

@@ -62,7 +62,7 @@ impl Monitor {
     /// Updates whether a server has recovered, after [`Self::review_steadiness`] has recorded the attempt.
     pub(super) fn review_recovery(&mut self, id: ServerId, now: Time) {
         let server = self.server(id);
-        let config = &self.services[id.vs].config().real_servers[id.rs as usize];
+        let config = self.services.configured(id);
         let has_clients = server.serves() && server.health().effective(config) > 0;
         let is_up = server.health().up && server.has_passed_all(&self.checks);
         let has_retry_timed_out = server.slow_at() == Some(now);

@@ -19,7 +19,7 @@ fn service_is_added_after_last_outcome() {
         let mut fixture = announcing(&pair(HASHED), &Table::default(), Options::default());
         fixture.outcomes("10.0.0.1", &[pass(), pass()]);
         assert_eq!(fixture.servers(80), "no service");
-        fixture.monitor.mark_all();
+        fixture.monitor.services.mark_all();
         fixture.flush();
         assert_eq!(fixture.servers(80), "no service", "a resync does not add it either");
         fixture.outcomes("10.0.0.2", &[last]);

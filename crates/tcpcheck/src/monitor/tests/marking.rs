@@ -21,7 +21,7 @@ fn compare_with_settling_all(text: &str, steps: Vec<Step>, options: &Options) ->
     for step in steps {
         play(&mut marked, step.clone());
         play(&mut all, step);
-        all.monitor.mark_all();
+        all.monitor.services.mark_all();
         marked.flush();
         all.flush();
         prop_assert_eq!(marked.table(), all.table());

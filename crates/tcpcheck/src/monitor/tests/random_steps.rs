@@ -79,14 +79,14 @@ pub(crate) fn play(monitor: &mut Monitor, step: Step, unused: impl Fn(&ServiceKe
             let server = format!("10.0.0.{host}").parse().unwrap();
             let drains = mode.map(|mode| monitor.drains().clone().with(server, mode));
             monitor.set_drains(drains.unwrap_or_default(), now);
-            monitor.replace_manual_edits(server);
+            monitor.services.replace_manual_edits(server);
         }
         Step::Roll(host) => {
             let mut drains = monitor.drains().clone();
             drains.add_for_roll(format!("10.0.0.{host}").parse().unwrap());
             monitor.set_drains(drains, now);
         }
-        Step::Edit(line) => drop(monitor.record_manual_edit(&rule_line(&line).unwrap())),
+        Step::Edit(line) => drop(monitor.services.record_manual_edit(&rule_line(&line).unwrap())),
         Step::Reload(text) => {
             monitor.reload(NextConfig::new(&monitor.current(), config(&text)), 2, now);
             monitor.defer_new_mh_services(unused, now);

@@ -54,7 +54,7 @@ fn unknown_bfd_session_does_not_keep_server_down() {
 #[test]
 fn startup_removes_deconfigured_services() {
     let old = Fixture::new(&pair(""));
-    let owned = old.monitor.all_keys().collect();
+    let owned = old.monitor.services.all_keys().collect();
     let new = pair("").replace("10.0.0.100 80", "10.0.0.100 81");
     let saved_state = SavedState { owned, ..SavedState::default() };
     let options = Options::default();
@@ -85,7 +85,7 @@ fn services_of_invalid_block_stay_until_fixed() {
     let first = start(&(pair("") + &broken), &old);
     let mut b = start(&(pair("") + &broken), &first);
     assert_eq!((b.servers(80).as_str(), b.servers(81).as_str()), ("1 2", "1 2"));
-    assert_eq!(b.monitor.all_keys().count(), 1);
+    assert_eq!(b.monitor.services.all_keys().count(), 1);
     b.reload(&pair(""));
     assert_eq!((b.servers(80).as_str(), b.servers(81).as_str()), ("1 2", "no service"));
     // If the block's address is invalid, any owned service could belong to it, so all stay.

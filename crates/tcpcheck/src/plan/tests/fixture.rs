@@ -111,8 +111,8 @@ impl Cycle {
 
     /// Observes, plans and writes for the virtual servers that the monitor has settled. Returns the rejected operations.
     pub(crate) fn run(&mut self, monitor: &mut Monitor, changed: Vec<u32>, now: Time) -> Vec<RejectedOp> {
-        self.own = monitor.all_keys().collect();
-        let (gone, table) = (monitor.take_gone(), self.reconciler.table());
+        self.own = monitor.services.all_keys().collect();
+        let (gone, table) = (monitor.services.take_gone(), self.reconciler.table());
         self.planner.update(monitor, (changed, gone), &self.moves, |id| lists(table, id), now);
 
         let reads = self.planner.reads(now);

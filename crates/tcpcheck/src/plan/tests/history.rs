@@ -70,7 +70,7 @@ impl Director {
         for (last, clients) in (1..).zip(hosts) {
             self.set_clients(last, clients);
         }
-        self.monitor.mark_all();
+        self.monitor.services.mark_all();
         self.write_changes();
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 
 use lvs_core::addr::Endpoint;
-use lvs_core::conf::Config;
+use lvs_core::conf::model::VirtualServer;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{Service, ServiceKey, Table};
 use serde::{Deserialize, Serialize};
@@ -121,10 +121,13 @@ pub(crate) fn owners<'k>(keys: impl Iterator<Item = &'k [ServiceKey]>) -> HashMa
     (0..).zip(keys).flat_map(|(vs, keys)| keys.iter().map(move |key| (*key, vs))).collect()
 }
 
-/// Returns the configured real server that corresponds to a table entry of virtual server `vs`.
-pub(crate) fn find(config: &Config, vs: u32, (key, endpoint): (ServiceKey, Endpoint)) -> Option<ServerId> {
-    let servers = &config.virtual_servers[vs as usize].real_servers;
-    let rs = servers.iter().position(|s| entry_endpoint(s, &key) == endpoint);
+/// Returns the configured real server that corresponds to a table entry of a virtual server, whose index is `vs`.
+pub(crate) fn find(
+    config: &VirtualServer,
+    vs: u32,
+    (key, endpoint): (ServiceKey, Endpoint),
+) -> Option<ServerId> {
+    let rs = config.real_servers.iter().position(|s| entry_endpoint(s, &key) == endpoint);
     rs.map(|rs| ServerId { vs, rs: rs as u32 })
 }
 
@@ -147,11 +150,6 @@ pub(crate) fn entry_key(op: &Op) -> Option<(ServiceKey, Endpoint)> {
 pub(crate) fn same_options(a: &Service, b: &Service) -> bool {
     let netmask = if a.persistence.is_some() { b.netmask } else { a.netmask };
     *a == Service { netmask, ..b.clone() }
-}
-
-/// Returns the configured weight of a real server.
-pub(crate) fn configured_weight(config: &Config, id: ServerId) -> u32 {
-    *config.virtual_servers[id.vs as usize].real_servers[id.rs as usize].weight
 }
 
 /// Returns true if a manual edit was undone while the daemon was stopped. A service that is missing or has no servers

@@ -11,16 +11,17 @@ use lvs_protocol::tcpcheck::{DrainMode, Drained};
 use crate::config::build_checks::ServerId;
 use crate::config::entry_endpoint;
 use crate::drain::drain_list::DrainList;
+use crate::monitor::MonitoredService;
 use crate::monitor::service::manual_edits::edit::{
-    Change, EditEffect, ServiceChange, configured_weight, entry_key, find, is_undone, owners, same_options,
+    Change, EditEffect, ServiceChange, entry_key, find, is_undone, owners, same_options,
 };
-use crate::monitor::{Monitor, MonitoredService};
+use crate::monitor::service::services::Services;
 
-impl Monitor {
+impl Services {
     /// Iterates over the manual edits of real servers, each with the server's configured weight if it has one.
     pub(crate) fn manual_edits(&self) -> impl Iterator<Item = (&Op, Option<u32>)> {
-        let weight = |id| configured_weight(&self.config, id);
-        let changes = self.services().iter().flat_map(|service| service.edits().changes.values());
+        let weight = |id| *self.configured(id).weight;
+        let changes = self.all().iter().flat_map(|service| service.edits().changes.values());
         changes.map(move |change| (&change.op, change.id.map(weight)))
     }
 
@@ -31,10 +32,10 @@ impl Monitor {
         }
         let entry_key = entry_key(op)?;
         let vs = self.owner(&entry_key.0)?;
-        let id = find(&self.config, vs, entry_key);
-        let (op, effect) = self.services[vs].classify_edit(op, entry_key, id);
+        let id = find(self[vs].config(), vs, entry_key);
+        let (op, effect) = self[vs].classify_edit(op, entry_key, id);
         // The service is applied again, which reverts any part of the edit that is not kept.
-        let edits = self.services.edit(vs).edits_mut();
+        let edits = self.edit(vs).edits_mut();
         edits.is_unsaved = true;
         edits.changes.remove(&entry_key);
         if let Some(op) = op {
@@ -45,16 +46,16 @@ impl Monitor {
 
     /// Drops the manual edits of a real server, so that it returns with its configured settings.
     pub(crate) fn forget_manual_edits(&mut self, id: ServerId) {
-        self.services.edit(id.vs).edits_mut().forget(|edited| edited == id);
+        self.edit(id.vs).edits_mut().forget(|edited| edited == id);
     }
 
     /// Drops the manual edits of the servers that a `drain` or `resume` command selects.
     pub(crate) fn replace_manual_edits(&mut self, selected: Drained) {
         let list = DrainList::default().with(selected, DrainMode::Graceful);
-        let changes = self.services().iter().flat_map(|service| service.edits().changes.values());
+        let changes = self.all().iter().flat_map(|service| service.edits().changes.values());
         let edited: Vec<_> = changes.filter_map(|change| change.id).collect();
         for id in edited {
-            if list.contains(self.endpoint(id)) {
+            if list.contains(*self.configured(id).endpoint) {
                 self.forget_manual_edits(id);
             }
         }
@@ -63,14 +64,14 @@ impl Monitor {
 
     /// Restores edits after a restart or reload, unless the configuration or the table has superseded them.
     pub(crate) fn restore_manual_edits(&mut self, changes: Vec<(Op, Option<u32>)>, found: &Table) {
-        let owners = owners(self.services().iter().map(MonitoredService::keys));
+        let owners = owners(self.all().iter().map(MonitoredService::keys));
         for (op, weight) in changes {
             let Some(entry_key) = entry_key(&op) else { continue };
             let Some(vs) = owners.get(&entry_key.0) else { continue };
-            let id = find(&self.config, *vs, entry_key);
-            let is_unchanged = id.map(|id| configured_weight(&self.config, id)) == weight;
+            let id = find(self[*vs].config(), *vs, entry_key);
+            let is_unchanged = id.map(|id| *self.configured(id).weight) == weight;
             if is_unchanged && !is_undone(&op, weight, found, entry_key) {
-                self.services.edit(*vs).edits_mut().changes.insert(entry_key, Change { op, id });
+                self.edit(*vs).edits_mut().changes.insert(entry_key, Change { op, id });
             }
         }
     }
@@ -186,16 +187,16 @@ impl MonitoredService {
     }
 }
 
-impl Monitor {
+impl Services {
     /// Iterates over the edits of services.
     pub(crate) fn service_edits(&self) -> impl Iterator<Item = &ServiceChange> {
-        self.services().iter().flat_map(|service| service.edits().services.values())
+        self.all().iter().flat_map(|service| service.edits().services.values())
     }
 
     /// Records an edit and returns its effect, or `None` if the service is not configured.
     pub(super) fn record_service_edit(&mut self, key: ServiceKey, given: &Service) -> Option<EditEffect> {
         let (vs, configured) = self.configured_service(&key)?;
-        let edits = self.services.edit(vs).edits_mut();
+        let edits = self.edit(vs).edits_mut();
         edits.is_unsaved = true;
         if same_options(given, &configured) {
             edits.services.remove(&key);
@@ -211,7 +212,7 @@ impl Monitor {
         for change in saved {
             let Some((vs, configured)) = self.configured_service(&change.key) else { continue };
             if configured == change.configured {
-                self.services.edit(vs).edits_mut().services.insert(change.key, change);
+                self.edit(vs).edits_mut().services.insert(change.key, change);
             }
         }
     }
@@ -219,12 +220,12 @@ impl Monitor {
     /// Returns the index of a service's virtual server, and its configured options.
     fn configured_service(&self, key: &ServiceKey) -> Option<(u32, Service)> {
         let index = self.owner(key)?;
-        Some((index, desired::service(self.services[index].config(), key.family())))
+        Some((index, desired::service(self[index].config(), key.family())))
     }
 
     /// Returns the index of the virtual server that a service belongs to.
     pub(super) fn owner(&self, key: &ServiceKey) -> Option<u32> {
-        Some(self.services().iter().find(|service| service.keys().contains(key))?.index())
+        Some(self.all().iter().find(|service| service.keys().contains(key))?.index())
     }
 }
 
@@ -263,7 +264,7 @@ mod tests {
 
     fn apply_edit(monitor: &mut Monitor, line: &str) -> EditEffect {
         let line = line.replace("V", "-t 10.0.0.100:80 -r");
-        monitor.record_manual_edit(&rule_line(&line).expect("a rule")).expect("a configured service")
+        monitor.services.record_manual_edit(&rule_line(&line).expect("a rule")).expect("a configured service")
     }
 
     /// Lists the real servers by the last byte of their addresses, with their weights.
@@ -298,11 +299,11 @@ mod tests {
         assert_eq!(table(&m), "1=2 2=2");
         apply_edit(&mut m, "-e V 10.0.0.1 -w 0");
         assert_eq!(
-            (apply_edit(&mut m, "-e V 10.0.0.1 -w 2"), m.manual_edits().count()),
+            (apply_edit(&mut m, "-e V 10.0.0.1 -w 2"), m.services.manual_edits().count()),
             (EditEffect::AsConfigured, 0)
         );
         apply_edit(&mut m, "-e V 10.0.0.1 -w 0");
-        m.replace_manual_edits("10.0.0.1".parse().unwrap());
+        m.services.replace_manual_edits("10.0.0.1".parse().unwrap());
         assert_eq!(table(&m), "1=2 2=2", "drain and resume discard the edit");
     }
 
@@ -372,7 +373,10 @@ mod tests {
             (apply_edit(&mut m, "-d V 10.0.0.9:80"), table(&m).as_str()),
             (EditEffect::AsConfigured, "1=2 2=2")
         );
-        assert_eq!(m.record_manual_edit(&rule_line("-d -t 10.0.0.7:80 -r 10.0.0.9:80").unwrap()), None);
+        assert_eq!(
+            m.services.record_manual_edit(&rule_line("-d -t 10.0.0.7:80 -r 10.0.0.9:80").unwrap()),
+            None
+        );
     }
 
     #[test]
@@ -409,7 +413,7 @@ mod tests {
             ["-e -t 10.0.0.100:80 -r 10.0.0.1:80 -g -w 0", "-a -t 10.0.0.100:80 -r 10.0.0.9:80 -g -w 1"];
         let mut m = start(&lines);
         assert_eq!(table(&m), "1=0 2=2 9=1");
-        assert!(m.manual_edits().map(|(op, _)| op.to_string()).eq(lines));
+        assert!(m.services.manual_edits().map(|(op, _)| op.to_string()).eq(lines));
         let mut reload = |file: &str| {
             let next = NextConfig::new(&m.current(), config(file));
             m.reload(next, 2, Time::ZERO);
