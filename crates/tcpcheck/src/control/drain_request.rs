@@ -6,6 +6,7 @@ use lvs_protocol::tcpcheck::{DrainMode, Drained, RequestError, WARNING_PREFIX};
 
 use crate::config::service_names::name;
 use crate::config::zero_weight::has_fallback;
+use crate::control::spare_capacity::{can_spare_kept_servers, takes_needed_capacity};
 use crate::drain::drain_list::DrainList;
 use crate::monitor::Monitor;
 
@@ -58,7 +59,7 @@ impl DrainRequest {
         }
         if require_quorum {
             let mut services = servers.iter().flat_map(|server| monitor.services.with_server(*server));
-            if let Some(index) = services.find(|index| monitor.takes_needed_capacity(*index, &drains)) {
+            if let Some(index) = services.find(|index| takes_needed_capacity(monitor, *index, &drains)) {
                 return Err(RequestError::NoQuorum(name(&monitor.config().virtual_servers[index])));
             }
         }
@@ -71,7 +72,8 @@ impl DrainRequest {
         let mut request = Self::new(monitor, vec![server], Some(DrainMode::Graceful), false)?;
         for index in monitor.services.with_server(server) {
             let drains = &request.drains;
-            if monitor.takes_needed_capacity(index, drains) && !monitor.can_spare_kept_servers(index, drains)
+            if takes_needed_capacity(monitor, index, drains)
+                && !can_spare_kept_servers(monitor, index, drains)
             {
                 return Err(RequestError::NoQuorum(name(&monitor.config().virtual_servers[index])));
             }

@@ -8,6 +8,7 @@ pub(crate) mod roll_state;
 pub(crate) mod services_json;
 pub(crate) mod settings_json;
 mod socket;
+pub(crate) mod spare_capacity;
 pub(crate) mod status_json;
 
 pub(crate) use socket::{listen, result};

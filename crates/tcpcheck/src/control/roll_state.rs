@@ -5,6 +5,7 @@ use lvs_protocol::tcpcheck::{CheckHistory, DrainMode, DrainOwner, Drained, Reque
 
 use crate::config::build_checks::servers;
 use crate::config::service_names::name;
+use crate::control::spare_capacity::{can_spare_kept_servers, has_quorum_with};
 use crate::monitor::Monitor;
 
 /// Responds to `Request::RollState`.
@@ -25,8 +26,8 @@ pub(crate) fn roll_state(monitor: &Monitor, selected: Drained) -> Result<RollSta
         // A busy server recovers as soon as it is drained, which must not stop its update.
         let has_recovered =
             health.drained && monitor.server(id).changed() > monitor.server(id).drain_changed();
-        let is_spare = monitor.has_quorum_with(id.vs as usize, &drains)
-            || ((health.kept || has_recovered) && monitor.can_spare_kept_servers(id.vs as usize, &drains));
+        let is_spare = has_quorum_with(monitor, id.vs as usize, &drains)
+            || ((health.kept || has_recovered) && can_spare_kept_servers(monitor, id.vs as usize, &drains));
         if monitor.server(id).counts_as_up() && !is_spare {
             state.needed_by = Some(name(vs));
         }

@@ -83,7 +83,7 @@ fn print_services(monitor: &Monitor, options: &Options, out: &mut impl Write) ->
                 print_failure_policy(policy, "#   ", out)?;
             }
             print_suspect_after(&monitor.services()[id.vs as usize], out)?;
-            if monitor.is_deferred(id.vs as usize) {
+            if monitor.deferred.contains(id.vs) {
                 writeln!(out, "#   enters the table once all of its checks have run")?;
             }
         }

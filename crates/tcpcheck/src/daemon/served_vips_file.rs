@@ -13,6 +13,7 @@ use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::VipReport;
 
 use super::RETRY_DELAY;
+use crate::control::spare_capacity::has_quorum_apart_from_rolls;
 use crate::kernel::Kernel;
 use crate::monitor::Monitor;
 use crate::rules::Rules;
@@ -95,7 +96,7 @@ impl ServedFile {
             report.served.extend(skipped.iter().filter_map(vip).map(|vip| (vip, false)));
         }
         for service in monitor.services() {
-            let has_quorum = !service.is_overloaded() && monitor.has_quorum_apart_from_rolls(service);
+            let has_quorum = !service.is_overloaded() && has_quorum_apart_from_rolls(monitor, service);
             let is_unchecked = !has_quorum && monitor.has_unchecked_server(service);
             for key in service.keys() {
                 let Some(vip) = vip(key) else { continue };

@@ -38,7 +38,7 @@ pub(crate) struct Monitor {
     /// The events that the next `settle` returns.
     pub(super) events: Vec<Event>,
     pub(super) slow_starts: slow_start::SlowStarts,
-    pub(super) deferred: DeferredServices,
+    pub deferred: DeferredServices,
 }
 
 impl Monitor {

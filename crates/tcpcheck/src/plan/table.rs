@@ -50,7 +50,7 @@ pub(super) fn build(
     is_first: bool,
 ) -> WantedTable {
     let mut wanted = WantedTable { gone, ..WantedTable::default() };
-    for vs in virtual_servers.filter(|vs| !monitor.is_deferred(*vs as usize)) {
+    for vs in virtual_servers.filter(|vs| !monitor.deferred.contains(*vs)) {
         let service = &monitor.services()[vs as usize];
         for key in service.keys() {
             let watched = watched.of(key);

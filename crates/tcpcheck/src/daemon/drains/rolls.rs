@@ -110,7 +110,7 @@ impl Rolls {
         sharing: Option<&Sharing>,
         now: Time,
     ) -> bool {
-        let rolled: Vec<_> = monitor.rolling_sticky_servers().filter(|_| !self.is_running()).collect();
+        let rolled: Vec<_> = rolling_sticky_servers(monitor).filter(|_| !self.is_running()).collect();
         self.next_review = (!rolled.is_empty() && sharing.is_some()).then(|| now + REVIEW_INTERVAL);
 
         let cluster = sharing.map(|sharing| sharing.cluster(now));
@@ -148,4 +148,14 @@ pub(super) fn visibility(monitor: &Monitor, server: Drained, cluster: &Confirmat
     };
     let keys: Vec<_> = monitor.services.table_entries(server).map(|(key, _)| key).collect();
     Visibility::of(&keys, |vip| host.directs(vip, &state.real_servers), cluster)
+}
+
+/// Iterates over the servers of persistent services that a roll has drained, and that are not evacuated.
+fn rolling_sticky_servers(monitor: &Monitor) -> impl Iterator<Item = Drained> {
+    let is_sticky = |index: usize| {
+        let service = &monitor.services()[index];
+        service.keys().iter().any(|key| service.options(key).persistence.is_some())
+    };
+    let rolling = monitor.drains().of_rolls().difference(monitor.drains().evacuated()).copied();
+    rolling.filter(move |server| monitor.services.with_server(*server).any(is_sticky))
 }

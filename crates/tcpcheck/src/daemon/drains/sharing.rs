@@ -17,6 +17,7 @@ use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use super::rolls::visibility;
 use crate::control::drain_request::{DrainRequest, SharedEffect};
+use crate::control::spare_capacity::can_spare;
 use crate::daemon::RELAYS;
 use crate::drain::drain_list::{DrainList, selections};
 use crate::drain::evacuation::Visibility;
@@ -154,7 +155,7 @@ impl Sharing {
 
         let is_new = self.directors.record(director, &entries, now);
         let has_foreign_news = self.directors.record_foreign(director, &foreign, now);
-        let can_spare = |server, drains: &DrainList| monitor.can_spare(server, drains);
+        let can_spare = |server, drains: &DrainList| can_spare(monitor, server, drains);
         let Some(merged) = merge::merge(own, &entries, can_spare) else {
             return (None, is_new || has_foreign_news);
         };

@@ -166,7 +166,7 @@ fn served(monitor: &Monitor, is_loaded: impl Fn(&ServiceKey) -> bool) -> BTreeSe
     let services = monitor.services().iter().enumerate().filter(|(_, s)| s.quorum().is_reached);
     let keys = services.flat_map(|(v, service)| service.keys().iter().map(move |key| (v, key)));
     // A deferred service enters the table with the last outcome that its VIP waits for.
-    keys.filter(|(v, key)| monitor.is_deferred(*v) || is_loaded(key))
+    keys.filter(|(v, key)| monitor.deferred.contains(*v as u32) || is_loaded(key))
         .filter_map(|(_, key)| vip(key))
         .collect()
 }

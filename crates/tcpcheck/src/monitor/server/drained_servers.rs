@@ -6,10 +6,9 @@ use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::config::build_checks::{ServerId, servers};
-use crate::config::options::FailOpen;
 use crate::drain::drain_list::DrainList;
+use crate::monitor::Monitor;
 use crate::monitor::event::EventKind;
-use crate::monitor::{Monitor, MonitoredService};
 
 impl Monitor {
     /// The list of drained servers.
@@ -20,16 +19,6 @@ impl Monitor {
     /// Iterates over the evacuated servers that are still configured.
     pub(crate) fn evacuated(&self) -> impl Iterator<Item = &Drained> {
         self.drains.evacuated().iter().filter(|server| self.services.with_server(**server).next().is_some())
-    }
-
-    /// Iterates over the servers of persistent services that a roll has drained, and that are not evacuated.
-    pub(crate) fn rolling_sticky_servers(&self) -> impl Iterator<Item = Drained> {
-        let is_sticky = |index: usize| {
-            let service = &self.services()[index];
-            service.keys().iter().any(|key| service.options(key).persistence.is_some())
-        };
-        let rolling = self.drains.of_rolls().difference(self.drains.evacuated()).copied();
-        rolling.filter(move |server| self.services.with_server(*server).any(is_sticky))
     }
 
     /// Returns the numbers of the running checks that keep a server down where it is not drained.
@@ -45,61 +34,6 @@ impl Monitor {
 
         checks.retain(|number| self.checks.get(*number).is_some_and(|check| !check.state.is_up()));
         checks
-    }
-
-    /// Returns true if `drains` takes a working server from this virtual server, and the rest does not make a quorum.
-    pub(crate) fn takes_needed_capacity(&self, index: usize, drains: &DrainList) -> bool {
-        let service = &self.services()[index];
-        let takes_capacity = service.servers().any(|(id, config, server)| {
-            let has_clients =
-                server.counts_as_up() && !server.health().drained && !service.is_manually_idle(id.rs);
-            has_clients && drains.contains(*config.endpoint)
-        });
-        takes_capacity && !self.has_quorum_with(index, drains)
-    }
-
-    /// Returns true if the passing servers that `drains` leaves to this virtual server make a quorum.
-    pub(crate) fn has_quorum_with(&self, index: usize, drains: &DrainList) -> bool {
-        let service = &self.services()[index];
-        let mut health = service.health();
-        for (state, (id, config, _)) in health.servers.iter_mut().zip(service.servers()) {
-            state.drained = drains.contains(*config.endpoint) || service.is_manually_idle(id.rs);
-            state.up = self.is_passing(id);
-        }
-        health.update_quorum(service.config());
-        health.quorum
-    }
-
-    /// With `--fail-open`, returns true if `drains` takes only kept servers from this virtual server, and leaves one with clients.
-    pub(crate) fn can_spare_kept_servers(&self, index: usize, drains: &DrainList) -> bool {
-        if self.options.fail_open != FailOpen::On {
-            return false;
-        }
-        let mut leaves_one = false;
-        for (_, config, server) in self.services()[index].servers() {
-            let health = server.health();
-            if !drains.contains(*config.endpoint) {
-                leaves_one |= server.counts_as_up() && health.effective(config) > 0;
-            } else if health.up && !health.drained {
-                return false;
-            }
-        }
-        leaves_one
-    }
-
-    /// Returns true if a virtual server has its quorum, or lacks it only because a roll has drained servers that are up.
-    pub(crate) fn has_quorum_apart_from_rolls(&self, service: &MonitoredService) -> bool {
-        let rolls = self.drains.of_rolls();
-        if service.quorum().is_reached || rolls.is_empty() {
-            return service.quorum().is_reached;
-        }
-        let mut health = service.health();
-        for (state, (id, config, _)) in health.servers.iter_mut().zip(service.servers()) {
-            let is_rolled = rolls.iter().any(|server| server.selects(*config.endpoint));
-            state.drained = (state.drained && !is_rolled) || service.is_manually_idle(id.rs);
-        }
-        health.update_quorum(service.config());
-        health.quorum
     }
 
     /// Returns true if a server is up, and neither fails a fast probe nor retries a check after a failure.

@@ -5,5 +5,4 @@ mod dynamic_weight;
 pub(super) mod real_server;
 mod record_outcome;
 pub(super) mod slow_start;
-mod spare_servers;
 pub(super) mod steadiness;

@@ -79,7 +79,7 @@ impl Monitor {
             }
         }
 
-        self.release_deferred_services(check, now);
+        self.deferred.release(check, &self.checks, &mut self.services, now);
         let is_idle = standby_checks::idle_if_unneeded(&mut self.checks, &self.services, check, now);
         if self.checks.is_needed(check) && !is_idle {
             effects.next_attempt = due;

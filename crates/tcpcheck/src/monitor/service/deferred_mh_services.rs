@@ -10,8 +10,10 @@ use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::time::Time;
 
 use crate::config::build_checks::ServerId;
+use crate::monitor::CheckSet;
 use crate::monitor::Monitor;
 use crate::monitor::event::{Event, EventKind};
+use crate::monitor::service::services::Services;
 
 /// The new `mh` virtual servers that stay out of the IPVS table until their checks have run.
 #[derive(Default)]
@@ -25,22 +27,15 @@ pub(crate) struct DeferredServices {
 }
 
 impl DeferredServices {
-    pub(in crate::monitor) fn contains(&self, vs: u32) -> bool {
-        self.services.contains_key(&vs)
-    }
-}
-
-impl Monitor {
     /// Keeps each `mh` virtual server whose services are all `unused` out of the table until its checks have run.
-    /// Called at startup and after a reload.
-    pub(crate) fn defer_new_mh_services(&mut self, unused: impl Fn(&ServiceKey) -> bool, now: Time) {
-        let may_wait: Vec<bool> = self
-            .services()
+    fn new(services: &Services, checks: &CheckSet, unused: impl Fn(&ServiceKey) -> bool, now: Time) -> Self {
+        let may_wait: Vec<bool> = services
+            .all()
             .iter()
             .map(|s| s.config().is_consistent() && s.keys().iter().all(&unused))
             .collect();
-        let mut deferred = DeferredServices::default();
-        let running = self.checks.numbered().filter(|(_, check)| !check.is_idle);
+        let mut deferred = Self::default();
+        let running = checks.numbered().filter(|(_, check)| !check.is_idle);
         for (number, check) in running.filter(|(_, c)| c.attempts.last().is_none() || c.state.is_rising(now))
         {
             for id in check.servers.iter().filter(|id| may_wait[id.vs as usize]) {
@@ -48,34 +43,47 @@ impl Monitor {
                 deferred.checks.insert(number);
             }
         }
-        self.deferred = deferred;
+        deferred
     }
 
     /// Returns true if a virtual server is held back until its checks have run.
-    pub(crate) fn is_deferred(&self, vs: usize) -> bool {
-        self.deferred.contains(vs as u32)
+    pub(crate) fn contains(&self, vs: u32) -> bool {
+        self.services.contains_key(&vs)
+    }
+
+    /// Records that a check has an outcome. A virtual server that waited only for it is added with the next table update.
+    pub(in crate::monitor) fn release(
+        &mut self,
+        number: u32,
+        checks: &CheckSet,
+        services: &mut Services,
+        now: Time,
+    ) {
+        let Some(check) = checks.get(number).filter(|c| !c.state.is_rising(now)) else {
+            return;
+        };
+        if !self.checks.remove(&number) {
+            return;
+        }
+        for id in check.servers.iter() {
+            let Entry::Occupied(mut open) = self.services.entry(id.vs) else { continue };
+            *open.get_mut() -= 1;
+            if *open.get() == 0 {
+                open.remove();
+                services.edit(id.vs);
+            }
+        }
+    }
+}
+
+impl Monitor {
+    /// Replaces the deferred services, at startup and after a reload.
+    pub(crate) fn defer_new_mh_services(&mut self, unused: impl Fn(&ServiceKey) -> bool, now: Time) {
+        self.deferred = DeferredServices::new(&self.services, &self.checks, unused, now);
     }
 
     /// Returns the event for a server that passed while its virtual server was held back.
     pub(crate) fn first_pass_event(&self, id: ServerId) -> Event {
         self.services[id.vs].event(EventKind::Up(id, self.endpoint(id)))
-    }
-
-    /// Records that a check has an outcome. A virtual server that waited only for it is added with the next table update.
-    pub(crate) fn release_deferred_services(&mut self, number: u32, now: Time) {
-        let Some(check) = self.checks.get(number).filter(|c| !c.state.is_rising(now)) else {
-            return;
-        };
-        if !self.deferred.checks.remove(&number) {
-            return;
-        }
-        for id in check.servers.iter() {
-            let Entry::Occupied(mut open) = self.deferred.services.entry(id.vs) else { continue };
-            *open.get_mut() -= 1;
-            if *open.get() == 0 {
-                open.remove();
-                self.services.edit(id.vs);
-            }
-        }
     }
 }

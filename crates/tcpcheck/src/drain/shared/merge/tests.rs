@@ -9,6 +9,7 @@ use proptest::test_runner::RngSeed;
 
 use super::*;
 use crate::checks::outcome::{Outcome, Reason};
+use crate::control::spare_capacity::can_spare;
 use crate::monitor::Monitor;
 use crate::monitor::tests::{config, started};
 
@@ -175,7 +176,7 @@ fn drain_is_declined_only_below_the_quorum() {
         let (monitor, mut drains) = (monitor(lines), DrainList::default());
         for (count, host) in (1..).zip(HOSTS.map(|host| server(&format!("10.0.0.{host}")))) {
             drains = drains.with(host, DrainMode::Graceful);
-            assert_eq!(monitor.can_spare(host, &drains), count <= spare, "{lines}, {host}");
+            assert_eq!(can_spare(&monitor, host, &drains), count <= spare, "{lines}, {host}");
         }
     }
 }
@@ -301,7 +302,7 @@ proptest! {
                     }
 
                     monitors[at].set_drains(lists[at].clone(), Time::ZERO);
-                    let merged = merge(&lists[at], message, |server, list| monitors[at].can_spare(server, list));
+                    let merged = merge(&lists[at], message, |server, list| can_spare(&monitors[at], server, list));
                     let has_changed = receive(&mut lists[at], message);
                     prop_assert_eq!(merged.as_ref(), has_changed.then_some(&lists[at]), "health has mattered");
                     prop_assert!(served_ports(&lists[at]).is_superset(&served));

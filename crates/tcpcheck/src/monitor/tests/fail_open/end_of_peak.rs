@@ -4,6 +4,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::*;
+use crate::control::spare_capacity::has_quorum_apart_from_rolls;
 
 /// Lets this many consecutive attempts of a server time out.
 fn miss(fixture: &mut Fixture, host: &str, count: usize) {
@@ -118,6 +119,6 @@ proptest! {
         let service = &fixture.monitor.services()[0];
         prop_assert!(!service.is_in_peak() && !service.has_kept_server(), "{:#?}", fixture.log);
         // These two conditions restore the director's priority.
-        prop_assert!(!service.is_overloaded() && fixture.monitor.has_quorum_apart_from_rolls(service));
+        prop_assert!(!service.is_overloaded() && has_quorum_apart_from_rolls(&fixture.monitor, service));
     }
 }
