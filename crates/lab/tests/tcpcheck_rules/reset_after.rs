@@ -444,3 +444,18 @@ fn capabilities_are_enough_to_reset_connections() {
 
     assert_eq!(errors(&pool), [ErrorKind::ConnectionReset], "{}", daemon.log());
 }
+
+#[test]
+fn deleted_service_loses_its_connections_and_leaves_no_sysctl_on() {
+    let site = site_with_vip(false);
+    let _daemon = site.start(WATCH);
+    let _clients = connect_to_both(&site);
+    let connections = || site.director.read("/proc/net/ip_vs_conn").matches("ESTABLISHED").count();
+    assert_eq!(connections(), 2);
+
+    site.director.ok("ipvsctl -D -t 10.0.0.100:80");
+
+    wait(20 * SECONDS, "the end of the connections", || connections() == 0);
+    expect_sysctls(&site.director, [false, false]);
+    assert_eq!(site.director.ok("ipvsadm -Sn"), "");
+}
