@@ -9,7 +9,7 @@ use lvs_core::ipvs::table::ServiceKey;
 
 use crate::checks::hold_down::HoldDown;
 use crate::config::per_service::PerService;
-use crate::config::zero_weight::StickyClients;
+use crate::config::zero_weight::{Cause, StickyClients};
 
 /// The `--reset-after` of `--rules`. It outlasts a restart of an application, or of a switch.
 pub(crate) const DEFAULT_RESET_AFTER: Duration = Duration::from_secs(30);
@@ -67,6 +67,12 @@ impl FailurePolicy {
     /// Returns true if the server gets weight 0, for a time or for its whole outage.
     pub(crate) fn quiesces(self) -> bool {
         self.quiescent || self.sticky_clients() == StickyClients::Move
+    }
+
+    /// Returns why the server has no weight, if its sticky clients would do this.
+    pub(crate) fn cause(self, clients: StickyClients) -> Cause {
+        let clients = clients.min(self.sticky_clients());
+        if self.is_default { Cause::DefaultFailure(clients) } else { Cause::Failure(clients) }
     }
 
     /// Returns what the server's sticky clients do while it has weight 0.

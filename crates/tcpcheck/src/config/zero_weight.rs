@@ -7,7 +7,7 @@
 //! |---|---|---|---|
 //! | TCP | weight 0 | weight 0 | weight 0 |
 //! | UDP, whose flows never choose a server again | removal | removal | removal |
-//! | SCTP, or a firewall mark, which may carry UDP | removal | weight 0 | weight 0 |
+//! | SCTP, or a firewall mark, which may carry UDP | removal, unless the time is the default | weight 0 | weight 0 |
 //! | `dh`, which refuses the clients that it hashes to weight 0 | removal | weight 0 | removal |
 //! | Persistence, unless the sticky clients are moved | removal | removal | removal |
 //!
@@ -21,6 +21,8 @@ use lvs_core::ipvs::table::{Protocol, Service, ServiceKey};
 pub(crate) enum Cause {
     /// Its checks fail.
     Failure(StickyClients),
+    /// The same with the default time, for which no site has accepted that a short fault resets connections.
+    DefaultFailure(StickyClients),
     /// Its checks fail while a roll has drained it.
     Roll(StickyClients),
     /// Its evacuation has finished, and no sysctl moves its clients any longer.
@@ -85,6 +87,7 @@ impl ZeroWeight {
 
         match cause {
             Cause::Failure(clients) => is_tcp && self.has_fallback && !strands(clients),
+            Cause::DefaultFailure(clients) => !is_udp && self.has_fallback && !strands(clients),
             Cause::Roll(clients) => !is_udp && !strands(clients),
             Cause::Evacuation => !is_udp && self.has_fallback && !self.is_persistent,
         }

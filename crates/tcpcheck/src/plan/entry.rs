@@ -70,7 +70,7 @@ fn failed_server_stays(server: &Server, situation: Situation) -> bool {
         return true;
     }
 
-    let cause = Cause::Failure(policy.sticky_clients().min(situation.sticky_clients));
+    let cause = policy.cause(situation.sticky_clients);
     let may_close = inhibits || (policy.quiesces() && service.suffices_for(cause));
     // A drained server may be finishing its requests too, but a sticky one would need a sysctl for all that time.
     let is_drained = matches!(server.state.drain, Some(Drain::Keep | Drain::Move | Drain::Stopped));

@@ -16,7 +16,7 @@ use super::table::{self, Layout, WantedTable};
 use super::watch_list::{Moves, WatchList, Watched};
 use crate::config::build_checks::ServerId;
 use crate::config::service_names::name;
-use crate::config::zero_weight::Cause;
+use crate::config::zero_weight::StickyClients;
 use crate::monitor::Monitor;
 use crate::monitor::event::seconds;
 
@@ -253,7 +253,7 @@ fn explain(monitor: &Monitor, server: &Watched, entry: Entry, now: Time) -> Opti
     }
     let reason = if !facts.has_time_left(now) {
         format!("which has had weight 0 for {}", seconds(facts.age(now)))
-    } else if facts.service.suffices_for(Cause::Failure(facts.policy.sticky_clients())) {
+    } else if facts.service.suffices_for(facts.policy.cause(StickyClients::Move)) {
         "because nothing else can move only its sticky clients".to_owned()
     } else {
         return None;

@@ -40,8 +40,11 @@ impl SavedState {
 
             // The previous daemon may have had `--reset-after`, although this one has neither option.
             let had_reset_after = !options.quiescent && self.failed.contains(&id);
-            let cause =
-                Cause::Failure(if had_reset_after { StickyClients::Move } else { policy.sticky_clients() });
+            let cause = if had_reset_after {
+                Cause::DefaultFailure(StickyClients::Move)
+            } else {
+                policy.cause(StickyClients::Move)
+            };
             let is_idle_in = |key: &ServiceKey| {
                 let Some(entry) = found.services.get(key) else { return false };
                 let weight = entry.servers.get(&entry_endpoint(server, key)).map(|found| found.weight);

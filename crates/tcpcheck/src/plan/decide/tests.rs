@@ -203,6 +203,16 @@ fn without_any_client() {
 
 #[test]
 #[rustfmt::skip]
+fn with_the_default_time_a_mark_keeps_its_connections_too() {
+    assert_table(|server| Server { policy: FailurePolicy { is_default: true, ..RESET }, ..server }, &[
+        //                                   tcp  sh   dh   udp  mark  tcp  sh   udp  mark
+        (Down,     None,            Before, "0N   0N   -    -    0N    0NT  0NT  -    0NT"),
+        (Down,     None,            After,  "-    -    -    -    -     -    -    -    -  "),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
 fn with_a_time_of_0() {
     assert_table(|server| Server { policy: AT_ONCE, ..server }, &[
         //                                   tcp  sh   dh   udp  mark  tcp  sh   udp  mark
