@@ -158,17 +158,3 @@ fn outside_edit_just_after_one_of_ipvsctl_lasts() {
 
     assert_eq!((site.weights(), site.saved()), (vec![(1, 5), (2, 0)], web(&[(1, 5), (2, 0)])));
 }
-
-#[test]
-fn weight_0_for_a_server_that_has_just_failed_outlasts_its_repair() {
-    let mut site = Site::new(&web(&[(1, 1), (2, 1)]));
-    let daemon = site.watch("--resync 1h");
-    site.fail(1);
-    site.expect(&[(1, 0), (2, 1)]);
-
-    site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.1 -g -w 0"));
-    site.repair(1);
-    daemon.wait_for_line("10.0.0.1:80 is up", 10 * SECONDS);
-
-    assert_eq!((site.weights(), site.saved()), (vec![(1, 0), (2, 1)], web(&[(1, 0), (2, 1)])));
-}

@@ -446,6 +446,28 @@ fn capabilities_are_enough_to_reset_connections() {
 }
 
 #[test]
+fn weight_0_for_a_failed_server_outlasts_its_repair_unless_it_was_only_restored() {
+    for (script, weight) in [
+        ("ipvsadm -e -t 10.0.0.100:80 -r 10.0.0.2 -g -w 0", 0),
+        ("ipvsadm -Sn >/run/table; ipvsadm -C; ipvsadm -R </run/table", 1),
+    ] {
+        let site = site_with_vip(false);
+        let daemon = site.start(WATCH);
+        let _clients = connect_to_both(&site);
+        site.fail_page(2);
+        site.expect(&[(1, 1), (2, 0)]);
+
+        site.director.ok(&["sh", "-c", script]);
+        site.repair_page(2);
+        daemon.wait_for_line("10.0.0.2:80 is up", 10 * SECONDS);
+
+        let expected = [(1, 1), (2, weight)];
+        assert_eq!(weights(&site.director), expected, "{script}");
+        assert_eq!(site.director.ok("ipvsctl -Sn"), web(&expected), "{script}");
+    }
+}
+
+#[test]
 fn deleted_service_loses_its_connections_and_leaves_no_sysctl_on() {
     let site = site_with_vip(false);
     let _daemon = site.start(WATCH);

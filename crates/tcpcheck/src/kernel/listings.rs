@@ -1,5 +1,6 @@
 //! Reads the servers of single services, with their counters and in the kernel's order.
 
+use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::{ServiceEntry, ServiceKey};
 use lvs_core::sys::netlink::ipvs::Client;
 
@@ -28,4 +29,11 @@ pub(crate) fn read(
         listed.push(Listed { endpoint: found.endpoint, server: found.server, clients, is_own_zero });
     });
     result.ok().map(|()| listed)
+}
+
+/// Returns true if a server has got a connection since its service was created.
+pub(super) fn has_had_clients(client: &mut Client, key: &ServiceKey, server: Endpoint) -> bool {
+    let mut has_had = false;
+    let result = client.servers(key, |found| has_had |= found.endpoint == server && found.stats.connections > 0);
+    result.is_ok() && has_had
 }

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::plan::Op;
-use lvs_core::ipvs::table::{ServiceEntry, ServiceKey, Table};
+use lvs_core::ipvs::table::{Server, ServiceEntry, ServiceKey, Table};
 use lvs_core::runtime::ownership::service_owner::ServiceOwner;
 use lvs_core::sys::clock;
 use lvs_core::sys::kernel_version::KernelVersion;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::time::{Time, earliest};
+use lvs_protocol::running_table::is_closed_by_checks;
 
 use super::reconcile::{Order, Reconciler, Write};
 use super::resync::Resync;
@@ -161,6 +162,7 @@ impl Kernel {
         let Some(found) = self.read_table(now) else { return Vec::new() };
 
         let edits = self.reconciler.edits_in(&found, |key| self.own.contains(key));
+        let edits = self.without_restored_zeros(edits);
         let only_closes = !edits.is_empty() && edits.iter().all(Edit::closes_server);
         self.awaits_handover = !self.awaits_handover && only_closes && may_be_handover();
         if self.awaits_handover {
@@ -177,6 +179,7 @@ impl Kernel {
         let Some(found) = self.read_table(now) else { return Vec::new() };
         // A service that ipvsctl has just added is not owned yet.
         let edits = self.reconciler.edits_in(&found, |key| self.own.contains(key) || !self.has(key));
+        let edits = self.without_restored_zeros(edits);
 
         self.replace(found, now);
         self.resync.record_write();
@@ -225,7 +228,23 @@ impl Kernel {
             found.services.insert(key, ServiceEntry { service: state.service, servers });
         }
         let edits = self.reconciler.edits_in(&found, |key| self.has(key));
-        (found, edits)
+        (found, self.without_restored_zeros(edits))
+    }
+
+    /// Drops the edits that may only have copied the weight 0 of a failed server.
+    ///
+    /// `ipvsadm -S` omits the mark of such a server, so a restored table looks like `ipvsadm -e -w 0`. Only the server's
+    /// counter of connections tells them apart, because a new service starts at zero. In doubt, the server must return.
+    fn without_restored_zeros(&mut self, mut edits: Vec<Edit>) -> Vec<Edit> {
+        edits.retain(|edit| match (&edit.op, edit.before) {
+            (Op::EditServer(key, endpoint, Server { weight: 0, .. }), Some(old))
+                if is_closed_by_checks(&old) =>
+            {
+                listings::has_had_clients(&mut self.reconciler.ipvs, key, *endpoint)
+            }
+            _ => true,
+        });
+        edits
     }
 
     /// Replaces some services of the cached table, whose edits the cycle has adopted.
