@@ -41,3 +41,15 @@ fn added_server_has_the_same_place_as_after_a_reboot() {
         assert!(!daemon.log().contains("another process"), "{}", daemon.log());
     }
 }
+
+#[test]
+fn server_that_a_script_adds_again_returns_to_its_place() {
+    let site = Site::new(&web(&[(1, 1), (2, 1), (3, 1)]).replace("wrr", "sh"));
+    let _daemon = site.watch("");
+    let listing = || site.director.ok("ipvsadm -Ln --nosort");
+    let before = listing();
+
+    site.director.input("ipvsadm -R", &format!("-d {WEB} -r 10.0.0.1\n-a {WEB} -r 10.0.0.1 -g\n"));
+
+    wait(30 * SECONDS, "the previous order", || listing() == before);
+}

@@ -10,12 +10,11 @@ use lvs_core::ipvs::op_list::OpList;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{Server, ServiceEntry, ServiceKey, Table};
 
-use crate::plan::observation::Listed;
 use crate::plan::table::IdleWeights;
 
 /// Returns the servers that must be removed and added again to restore address order. `listed` is in the kernel's order,
 /// newest first.
-fn misplaced(listed: &[Endpoint]) -> Vec<Endpoint> {
+pub(super) fn misplaced(listed: &[Endpoint]) -> Vec<Endpoint> {
     let oldest_first: Vec<_> = listed.iter().rev().copied().collect();
     let mut sorted = oldest_first.clone();
     sorted.sort_unstable();
@@ -91,11 +90,17 @@ pub(super) fn has_grown(before: Option<&ServiceEntry>, now: &ServiceEntry) -> bo
     now.service.hashing().is_some() && before.filter(has_same_hashing).is_none_or(has_new_server)
 }
 
+/// Returns true if the `listed` servers are some of those that were listed `before`, in the same order.
+pub(super) fn is_part_of(listed: &[Endpoint], before: &[Endpoint]) -> bool {
+    let mut rest = before.iter();
+    listed.iter().all(|server| rest.any(|other| other == server))
+}
+
 /// Returns the operations that sort a service of `table`, which the kernel lists in this order.
-pub(super) fn sort(key: ServiceKey, listed: &[Listed], table: &Table) -> Vec<Op> {
+pub(super) fn sort(key: ServiceKey, listed: &[Endpoint], table: &Table) -> Vec<Op> {
     let mut ops = Vec::new();
     let Some(entry) = table.services.get(&key) else { return ops };
-    for endpoint in misplaced(&Vec::from_iter(listed.iter().map(|found| found.endpoint))) {
+    for endpoint in misplaced(listed) {
         if let Some(server) = entry.servers.get(&endpoint) {
             ops.extend([Op::DelServer(key, endpoint), Op::AddServer(key, endpoint, *server)]);
         }

@@ -13,6 +13,7 @@ pub(crate) mod reconcile;
 mod resync;
 pub(crate) mod scheduler_probe;
 mod servers_file;
+mod sorting;
 pub(crate) mod state_file;
 pub(crate) mod sysctls;
 mod table;

@@ -16,6 +16,7 @@ use lvs_protocol::running_table::is_closed_by_checks;
 
 use super::reconcile::{Order, Reconciler, Write};
 use super::resync::Resync;
+use super::sorting::Sorting;
 use super::sysctls::Sysctls;
 use super::timeouts::ConfiguredTimeouts;
 use super::write_log::{WriteLog, log_rejected};
@@ -42,8 +43,7 @@ pub(crate) struct Kernel {
     own: BTreeSet<ServiceKey>,
     /// True if the servers of hashed services are kept in address order, so that all directors hash alike.
     sorts: bool,
-    /// The hashed services to which another program has added servers.
-    unsorted: BTreeSet<ServiceKey>,
+    sorting: Sorting,
     pub resync: Resync,
     /// True if the last resync has found only weights of 0, and left it to the next one to decide whether they are edits.
     awaits_handover: bool,
@@ -69,11 +69,6 @@ impl Kernel {
         is_announcing: bool,
     ) -> std::io::Result<Self> {
         pause::end_pause();
-        // A restart otherwise keeps the order, because sorting moves clients. Active directors must agree at once.
-        let consistent =
-            found.services.iter().filter(|(_, entry)| is_announcing && entry.service.is_consistent());
-        let unsorted = consistent.map(|(key, _)| *key).collect();
-
         let mut reconciler = Reconciler::new(client, found);
         reconciler.zeroes_before_delete = zero_before_delete::is_needed(KernelVersion::running());
         reconciler.server_edits = server_edits;
@@ -83,7 +78,7 @@ impl Kernel {
             owner,
             own: BTreeSet::new(),
             sorts: is_announcing,
-            unsorted,
+            sorting: Sorting::new(is_announcing),
             resync: Resync::new(resync_interval, clock::now()),
             awaits_handover: false,
             has_other_servers: false,
@@ -100,6 +95,9 @@ impl Kernel {
         self.own = monitor.services.all_keys().collect();
         self.has_other_servers = true;
         self.sorts |= monitor.options().is_editable;
+        if self.sorts {
+            self.sorting.inherit(client, mirror);
+        }
         self.timeouts.set(client, monitor.config().global.timeouts.map(|timeouts| *timeouts));
 
         let resets = monitor.options().resets_connections();
@@ -170,6 +168,10 @@ impl Kernel {
             return Vec::new();
         }
 
+        // A script may have deleted a server and added it again between two readings.
+        self.sorting.review(
+            found.services.iter().filter(|(_, entry)| entry.service.hashing().is_some()).map(|(key, _)| *key),
+        );
         self.replaced = Some(self.replace(found, now));
         edits
     }
@@ -265,11 +267,11 @@ impl Kernel {
         self.sysctls.notice_deletions(deleted, now);
         self.has_other_servers = true;
 
-        for (key, entry) in &found.services {
-            if hash_order::has_grown(known.services.get(key), entry) {
-                self.unsorted.insert(*key);
-            }
-        }
+        let grown = found
+            .services
+            .iter()
+            .filter(|(key, entry)| hash_order::has_grown(known.services.get(key), entry));
+        self.sorting.review(grown.map(|(key, _)| *key));
     }
 
     fn list(&mut self, key: ServiceKey) {
@@ -312,16 +314,11 @@ impl Kernel {
 
     /// Sorts the services that need it. Returns the lists of `keys`, in the order that the next write starts from.
     pub(crate) fn orders(&mut self, keys: BTreeSet<ServiceKey>) -> Listings {
-        let unsorted = std::mem::take(&mut self.unsorted);
-        for key in unsorted.intersection(&self.own).filter(|_| self.sorts) {
-            let Reconciler { ipvs: client, mirror, .. } = &mut self.reconciler;
-            let listed = listings::read(client, key, None).unwrap_or_default();
-            let ops = hash_order::sort(*key, &listed, mirror);
-            // If a server cannot be added again, the resync restores it.
-            if !ops.is_empty() && pause::without_expiry(|| client.apply(&ops)).iter().any(Result::is_err) {
-                self.reconciler.record_cleared(&Op::DelService(*key));
-                self.resync.require_by(clock::now());
-            }
+        let is_sorted = |key: &ServiceKey| self.sorts && self.own.contains(key);
+        for key in self.sorting.sort(&mut self.reconciler.ipvs, &self.reconciler.mirror, is_sorted) {
+            // A server could not be added again, so the resync must restore it.
+            self.reconciler.record_cleared(&Op::DelService(key));
+            self.resync.require_by(clock::now());
         }
 
         for key in keys {
