@@ -101,8 +101,10 @@ impl Deleted {
     }
 
     /// Returns true if the sysctl must be on.
-    pub(super) fn must_end(&self) -> bool {
-        self.held_until.is_some() || !self.expiring.is_empty()
+    ///
+    /// A missing service has nowhere to send its clients, and its idle connections survive if the admin restores it.
+    pub(super) fn must_end(&self, has_service: impl Fn(&EntryId) -> bool) -> bool {
+        self.held_until.is_some() || self.expiring.keys().any(has_service)
     }
 
     pub(super) fn expiring(&self) -> impl Iterator<Item = EntryId> + Clone {
@@ -147,7 +149,7 @@ mod tests {
             for second in 10..200 {
                 let overdue = deleted.advance(|_| second >= returns_at, at(second));
                 deleted.expire(overdue, at(second + 100));
-                seconds_on.extend(deleted.must_end().then_some(second));
+                seconds_on.extend(deleted.must_end(|_| true).then_some(second));
             }
 
             assert_eq!(seconds_on.first().copied().zip(seconds_on.last().copied()), expected, "{returns_at}");
@@ -201,7 +203,10 @@ mod tests {
         deleted.expire([id(1)], at(100));
         for (second, is_needed) in [(0, true), (99, true), (100, false)] {
             deleted.advance(|_| false, at(second));
-            assert_eq!((deleted.must_end(), deleted.servers().count()), (is_needed, usize::from(is_needed)));
+            assert_eq!(
+                (deleted.must_end(|_| true), deleted.servers().count()),
+                (is_needed, usize::from(is_needed))
+            );
         }
     }
 
@@ -211,8 +216,8 @@ mod tests {
         deleted.expire([id(1)], at(900));
         deleted.record_flush(at(10));
 
-        assert_eq!((deleted.must_end(), deleted.deadline(at(10))), (true, Some(at(13))));
+        assert_eq!((deleted.must_end(|_| true), deleted.deadline(at(10))), (true, Some(at(13))));
         deleted.advance(|_| false, at(13));
-        assert!(!deleted.must_end());
+        assert!(!deleted.must_end(|_| true));
     }
 }

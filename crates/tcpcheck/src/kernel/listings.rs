@@ -34,6 +34,7 @@ pub(crate) fn read(
 /// Returns true if a server has got a connection since its service was created.
 pub(super) fn has_had_clients(client: &mut Client, key: &ServiceKey, server: Endpoint) -> bool {
     let mut has_had = false;
-    let result = client.servers(key, |found| has_had |= found.endpoint == server && found.stats.connections > 0);
+    let result =
+        client.servers(key, |found| has_had |= found.endpoint == server && found.stats.connections > 0);
     result.is_ok() && has_had
 }

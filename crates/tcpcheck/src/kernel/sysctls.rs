@@ -7,10 +7,9 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::plan::Op;
-use lvs_core::ipvs::table::{Forward, Server, Service, ServiceKey, Table};
+use lvs_core::ipvs::table::{Forward, Server, Table, Tunnel};
 use lvs_core::sys::file::Open;
 use lvs_core::sys::kernel_version::KernelVersion;
 use lvs_core::sys::netlink::ipvs::Client;
@@ -26,8 +25,6 @@ use crate::plan::facts::{Control, EntryId, Host, lists};
 
 /// How long the kernel needs to drop the entries of a removed server.
 const FLUSH_TIME: Duration = Duration::from_millis(100);
-/// The firewall mark of the service that exists for a moment during a flush. Its bytes spell "tcpc".
-const FLUSH_MARK: u32 = 0x7463_7063;
 /// The kernel's default timeout of an open TCP connection, which is its longest.
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(900);
 
@@ -227,10 +224,14 @@ impl Sysctls {
             self.deleted.expire(overdue, now + lifetime(client));
         }
 
-        let must_end = self.host.nodest == Control::Ours && self.deleted.must_end();
+        let has_service = |(key, _): &EntryId| table.services.contains_key(key);
+        let must_end = self.host.nodest == Control::Ours && self.deleted.must_end(has_service);
         self.nodest.set(plan.nodest || must_end);
-        if must_end && self.host.can_flush && self.deleted.expiring().next().is_some() && flush(client) {
-            self.deleted.record_flush(now);
+        if must_end && self.host.can_flush {
+            let server = self.deleted.expiring().find(has_service);
+            if server.is_some_and(|id| flush(client, id)) {
+                self.deleted.record_flush(now);
+            }
         }
         self.deadline =
             earliest([self.deleted.deadline(now), Some(self.host.flush_end).filter(|end| now < *end)]);
@@ -263,13 +264,13 @@ pub(crate) fn may_loop(addresses: impl Iterator<Item = IpAddr>) -> bool {
     Layout::read(addresses).is_ok_and(|layout| !ExpireNodestConn.is_safe_in(layout))
 }
 
-/// Makes the kernel drop the connections of all missing servers, by deleting a service that no packet can reach.
-fn flush(client: &mut Client) -> bool {
-    let key = ServiceKey::Mark { mark: FLUSH_MARK, family: Family::Inet };
-    // The addition fails if the admin has such a service, which must then stay.
-    let added = client.apply(&[Op::AddService(key, Service::new("none", Family::Inet))]);
-    let server = Op::AddServer(key, Endpoint::new([192, 0, 2, 1], 0), Server::new(Forward::Route, 0));
-    added.iter().all(Result::is_ok) && client.apply(&[server, Op::DelService(key)]).iter().all(Result::is_ok)
+/// Makes the kernel drop the connections of all missing servers, by adding one of them and deleting it again.
+fn flush(client: &mut Client, (key, endpoint): EntryId) -> bool {
+    let mut succeeds = |op| client.apply(&[op]).iter().all(Result::is_ok);
+    // Only a tunnel suits a server of either address family.
+    let server = Server::new(Forward::Tunnel(Tunnel::Ipip), 0);
+    // The addition fails if a script has just added the server, which must then stay.
+    succeeds(Op::AddServer(key, endpoint, server)) && succeeds(Op::DelServer(key, endpoint))
 }
 
 /// Returns how long a removed server can have connections. No packet renews their entries.
