@@ -72,8 +72,13 @@ pub enum Request {
     RollDrain(Drained),
     /// Begins a roll, or the evacuation of these servers. It lasts until the client closes the connection.
     Attend(Vec<Drained>),
-    /// Lets the running roll move this server's clients too, because its update command is about to drain that.
-    JoinRoll(Drained),
+    /// Like [`Self::Drain`], for a drain inside a roll's update command. The servers then belong to the roll.
+    JoinRoll {
+        /// The servers to drain.
+        servers: Vec<Drained>,
+        /// True if every service must keep its quorum and a real server.
+        require_quorum: bool,
+    },
     /// Fails if the daemon cannot move the clients of these servers, or only together with those of another.
     CanMove(Vec<Drained>),
     /// Returns as JSON whether `--reset-after` is in effect.
@@ -185,7 +190,10 @@ impl Request {
             ("roll-drain", server) => Self::RollDrain(server.parse()?),
             ("attend", "") => Self::Attend(Vec::new()),
             ("attend", list) => Self::Attend(servers(list)?),
-            ("join-roll", server) => Self::JoinRoll(server.parse()?),
+            ("join-roll", arguments) => {
+                let (list, require_quorum) = strip_flag(arguments, " quorum");
+                Self::JoinRoll { servers: servers(list)?, require_quorum }
+            }
             ("can-move", list) => Self::CanMove(servers(list)?),
             ("deleting", "") => Self::Deleting,
             ("typed", rule) => Self::Typed(rule_line(rule).ok_or(RequestError::InvalidRule(rule.into()))?),
@@ -231,7 +239,9 @@ impl fmt::Display for Request {
             Self::RollState(server) => write!(f, "roll-state {server}"),
             Self::RollDrain(server) => write!(f, "roll-drain {server}"),
             Self::Attend(servers) => f.write_str(format!("attend {}", list(servers)).trim_end()),
-            Self::JoinRoll(server) => write!(f, "join-roll {server}"),
+            Self::JoinRoll { servers, require_quorum } => {
+                write!(f, "join-roll {}{}", list(servers), if *require_quorum { " quorum" } else { "" })
+            }
             Self::CanMove(servers) => write!(f, "can-move {}", list(servers)),
             Self::Resets => f.write_str("resets"),
             Self::Deleting => f.write_str("deleting"),

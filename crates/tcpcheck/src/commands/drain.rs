@@ -94,7 +94,10 @@ fn change(args: &ServersArgs, request: impl Fn(Vec<Drained>) -> Request) -> anyh
         return Ok(());
     }
 
-    let is_guarded = matches!(for_all, Request::Drain { require_quorum: true, .. });
+    let is_guarded = matches!(
+        for_all,
+        Request::Drain { require_quorum: true, .. } | Request::JoinRoll { require_quorum: true, .. }
+    );
     ensure!(!is_guarded, "--require-quorum takes at most {MAX_SERVERS_PER_REQUEST} addresses at a time");
     for server in &args.servers {
         if daemon.entries(*server).is_ok_and(|entries| entries.is_empty()) {
@@ -143,12 +146,12 @@ pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
     }
 
     let (daemon, servers) = (args.change.daemon.client()?, &args.change.servers);
-    for server in servers.iter().filter(|_| is_in_roll()) {
-        daemon.send(&Request::JoinRoll(*server))?;
-    }
-
-    let mode = if args.now { DrainMode::Now } else { DrainMode::Graceful };
-    change(&args.change, |servers| Request::Drain { servers, mode, require_quorum: args.require_quorum })?;
+    let require_quorum = args.require_quorum;
+    change(&args.change, |servers| match (args.now, is_in_roll()) {
+        (true, _) => Request::Drain { servers, mode: DrainMode::Now, require_quorum },
+        (false, false) => Request::Drain { servers, mode: DrainMode::Graceful, require_quorum },
+        (false, true) => Request::JoinRoll { servers, require_quorum },
+    })?;
     let spread = report_confirmations(&daemon, servers);
     if spread.is_none() {
         warn_of_unshared_drain(&daemon, servers);

@@ -69,7 +69,7 @@ impl DrainRequest {
 
     /// Validates the drain of a roll. It requires the quorum, except for a server that `--fail-open` keeps beside others.
     pub(crate) fn for_roll(monitor: &Monitor, server: Drained) -> Result<Self, RequestError> {
-        let mut request = Self::new(monitor, vec![server], Some(DrainMode::Graceful), false)?;
+        let request = Self::new(monitor, vec![server], Some(DrainMode::Graceful), false)?;
         for index in monitor.services.with_server(server) {
             let drains = &request.drains;
             if takes_needed_capacity(monitor, index, drains)
@@ -78,9 +78,15 @@ impl DrainRequest {
                 return Err(RequestError::NoQuorum(name(&monitor.config().virtual_servers[index])));
             }
         }
-        request.drains.add_for_roll(server);
-        request.shared_effect = SharedEffect::Replace;
-        Ok(request)
+        Ok(request.owned_by_roll())
+    }
+
+    /// Makes this drain a roll's, so that it moves sticky clients, also after the roll has failed.
+    pub(crate) fn owned_by_roll(mut self) -> Self {
+        for server in &self.servers {
+            self.drains.add_for_roll(*server);
+        }
+        Self { shared_effect: SharedEffect::Replace, ..self }
     }
 
     /// Validates the drain with which an evacuation begins. It requires the quorum.

@@ -23,8 +23,8 @@ use crate::monitor::{Monitor, MonitoredService};
 pub(crate) struct Moves {
     /// True while a roll or an evacuation runs.
     pub has_command: bool,
-    /// The servers of that evacuation, or those that the roll's update command has drained.
-    pub named: BTreeSet<Drained>,
+    /// The servers of that evacuation.
+    pub evacuating: BTreeSet<Drained>,
     /// The servers whose roll is known to have ended.
     pub stopped: BTreeSet<Drained>,
 }
@@ -157,7 +157,7 @@ fn state(monitor: &Monitor, id: ServerId, config: &RealServer, moves: &Moves) ->
             Drain::Evacuated
         } else if drains.is_rolled(endpoint) && selects(&moves.stopped, endpoint) {
             Drain::Stopped
-        } else if drains.is_rolled(endpoint) || selects(&moves.named, endpoint) {
+        } else if drains.is_rolled(endpoint) || selects(&moves.evacuating, endpoint) {
             Drain::Move
         } else {
             Drain::Keep

@@ -65,16 +65,10 @@ impl Rolls {
         engine.watch(&connection, ROLL, Interest::Read)?;
         connection.write_all(encode_response(anyhow::Ok(String::new())).as_bytes())?;
         self.command = Some(connection);
-        self.moves = Moves { has_command: true, named: evacuating.into_iter().collect(), ..Moves::default() };
+        self.moves =
+            Moves { has_command: true, evacuating: evacuating.into_iter().collect(), ..Moves::default() };
         self.finishable.clear();
         Ok(())
-    }
-
-    /// Lets the running command move the clients of another server too.
-    pub(in crate::daemon) fn join(&mut self, server: Drained) {
-        if self.is_running() {
-            self.moves.named.insert(server);
-        }
     }
 
     /// Returns true if the command has just ended.

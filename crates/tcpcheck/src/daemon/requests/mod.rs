@@ -8,7 +8,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::time::Time;
 use lvs_protocol::options_file::Scope;
-use lvs_protocol::tcpcheck::{Request, RequestError, Status, encode_response};
+use lvs_protocol::tcpcheck::{DrainMode, Request, RequestError, Status, encode_response};
 
 use super::Daemon;
 use crate::compat::snmp_tables::{self, Counters};
@@ -85,9 +85,9 @@ impl Daemon {
                 self.change_drains(line, &DrainRequest::new(monitor, servers, None, false)?, now)?
             }
             Request::Attend(servers) => return self.attend(client, servers, now).map(|()| None),
-            Request::JoinRoll(server) => {
-                self.rolls.join(server);
-                String::new()
+            Request::JoinRoll { servers, require_quorum } => {
+                let request = DrainRequest::new(monitor, servers, Some(DrainMode::Graceful), require_quorum)?;
+                self.change_drains(line, &request.owned_by_roll(), now)?
             }
             Request::CanMove(servers) => self.can_move(&servers, now).map(|()| String::new())?,
             Request::BeginEvacuation(_) | Request::RollState(_) if self.kernel.is_none() => {
