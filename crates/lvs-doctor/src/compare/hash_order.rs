@@ -32,12 +32,13 @@ pub(super) fn compare(nodes: &[Node<'_>], found: &mut Problems) {
             if has_same_order(wanted, actual) || found.has(&Code::ServiceDiffers, service) {
                 continue;
             }
-            let alternative = match sensitivity(service, [reference, node]) {
+            let fix = match sensitivity(service, [reference, node]) {
                 Sensitivity::Negligible => continue,
-                Sensitivity::Avoidable => {
-                    "use the scheduler mh, or persistence (-p) with connection sync; or "
-                }
-                Sensitivity::Inherent => "",
+                Sensitivity::Avoidable => format!(
+                    "use the scheduler mh, or persistence (-p) with connection sync; or {}",
+                    sorting(node, wanted).unwrap_or_else(|| reordering(node, wanted))
+                ),
+                Sensitivity::Inherent => reordering(node, wanted),
             };
 
             let cause = format!(
@@ -45,26 +46,30 @@ pub(super) fn compare(nodes: &[Node<'_>], found: &mut Problems) {
                  clients to different servers",
                 reference.host, node.host
             );
-            let fix = format!("{alternative}{}", reordering(node, wanted));
             found.add(Note, Code::ServiceDiffers, service, &cause, &fix);
         }
     }
 }
 
-/// Returns the steps after which a director has the same order as the one with `wanted`.
+/// Returns the steps that sort an `sh` service of a rules file, in which the daemon adds each server by its address.
+fn sorting(node: &Node<'_>, servers: &[String]) -> Option<String> {
+    node.state.rules_file.as_ref()?;
+    let lowest = servers.iter().min_by_key(|server| server.parse::<Endpoint>().ok())?;
+    Some(format!("on each director, when clients may move: {}", add_again(lowest)))
+}
+
+/// Returns the steps that give any other service the `wanted` order.
 fn reordering(node: &Node<'_>, wanted: &[String]) -> String {
-    let commands = |server| format!("run 'tcpcheck drain {server} --now' and 'tcpcheck resume {server}'");
-    let lowest = wanted.iter().min_by_key(|server| server.parse::<Endpoint>().ok());
-    match lowest.filter(|_| node.state.rules_file.is_some()) {
-        // With a rules file, the daemon sorts the servers that follow one that it adds.
-        Some(server) => format!("on each director, when clients may move: {}", commands(server.as_str())),
-        None => format!(
-            "on {}, while it has no clients: {} for one server at a time, in this order: {}",
-            node.host,
-            commands("SERVER"),
-            wanted.join(" ")
-        ),
-    }
+    format!(
+        "on {}, while it has no clients: {} for one server at a time, in this order: {}",
+        node.host,
+        add_again("SERVER"),
+        wanted.join(" ")
+    )
+}
+
+fn add_again(server: &str) -> String {
+    format!("run 'tcpcheck drain {server} --now' and 'tcpcheck resume {server}'")
 }
 
 /// Returns how much the order matters for a service.
