@@ -34,10 +34,8 @@ fn real_server(lab: &Lab, number: u8) -> (Daemon, Host) {
     (start_nginx(&host), host)
 }
 
-fn assert_served_during_each_update(rules: &str) {
-    let lab = Lab::new();
-    let servers = [1, 2].map(|n| real_server(&lab, n));
-    let [director, client] = [101, 50].map(|n| boot(&lab, n));
+/// Starts the daemon, and installs the manual's script as /etc/update-both.
+fn start_director(director: &Host, rules: &str) -> Daemon {
     director.ok("ip address add 10.0.0.100/32 dev ens192");
     director.ok("ip address add 2001:db8::100/128 dev ens192 nodad preferred_lft 0");
     director.write("/etc/rules", rules);
@@ -46,7 +44,15 @@ fn assert_served_during_each_update(rules: &str) {
     let (_, example) = MANUAL.split_once("# update-both").expect("the example");
     let example = example.split("\n.Ed").next().unwrap().replace("ssh -n", "/etc/update");
     director.script("/etc/update-both", &format!("#{example}"));
-    install_update(&director);
+    install_update(director);
+    watch
+}
+
+fn assert_served_during_each_update(rules: &str) {
+    let lab = Lab::new();
+    let servers = [1, 2].map(|n| real_server(&lab, n));
+    let [director, client] = [101, 50].map(|n| boot(&lab, n));
+    let _watch = start_director(&director, rules);
     let connect_twice =
         |vip: &str| client.on_net(|| [(); 2].map(|()| TcpStream::connect((vip, 80)).expect(vip)));
 
@@ -80,6 +86,27 @@ fn clients_of_both_families_are_served_during_each_update() {
 #[test]
 fn sticky_clients_of_both_families_move_during_each_update() {
     assert_served_during_each_update(&RULES.replace("-s rr", "-s rr -p 3600"));
+}
+
+#[test]
+fn failed_roll_of_a_sticky_site_can_be_repeated() {
+    let lab = Lab::new();
+    let _servers = [1, 2].map(|n| real_server(&lab, n));
+    let [director, client] = [101, 50].map(|n| boot(&lab, n));
+    let _watch = start_director(&director, &RULES.replace("-s rr", "-s rr -p 3600"));
+    let connect = |vip: &str| client.on_net(|| TcpStream::connect((vip, 80)).expect(vip));
+    director.ok("tcpcheck drain 10.0.0.2 2001:db8::2");
+    let open = connect("10.0.0.100");
+    assert!(get(&open, "/").unwrap() && get(&connect("2001:db8::100"), "/").unwrap());
+    director.ok("tcpcheck resume 10.0.0.2 2001:db8::2");
+
+    for status in [1, 0] {
+        let roll = director.spawn("tcpcheck roll --grace 1s --settle 1s 10.0.0.1 -- /etc/update-both");
+        roll.wait_for_line("updating 10.0.0.1", 30 * SECONDS);
+        finish_update(&director, status);
+        expect_exit(&roll, status.into(), &[]);
+    }
+    assert_eq!(director.ok("ipvsadm -Sn").matches("-w 1").count(), 4);
 }
 
 #[test]
