@@ -42,7 +42,7 @@ fn start_director(director: &Host, rules: &str) -> Daemon {
     let watch = director.spawn("tcpcheck watch --rules /etc/rules --interval 1s --timeout 1s");
     watch.wait_for_line("watching", 10 * SECONDS);
     let (_, example) = MANUAL.split_once("# update-both").expect("the example");
-    let example = example.split("\n.Ed").next().unwrap().replace("ssh -n", "/etc/update");
+    let example = example.split("\n.Ed").next().expect("its text").replace("ssh -n", "/etc/update");
     director.script("/etc/update-both", &format!("#{example}"));
     install_update(director);
     watch
@@ -60,7 +60,7 @@ fn assert_served_during_each_update(rules: &str) {
     let downloads = connect_twice("2001:db8::100");
     director.ok("tcpcheck resume 2001:db8::2");
     let roll = director.spawn("tcpcheck roll --settle 1s 10.0.0.1 10.0.0.2 -- /etc/update-both");
-    assert!(downloads.iter().all(|stream| get(stream, "/slow").unwrap()));
+    assert!(downloads.iter().all(|stream| get(stream, "/slow").expect("a response")));
     assert!(!roll.log().contains("updating"), "{}", roll.log());
     drop(downloads);
 
@@ -69,7 +69,7 @@ fn assert_served_during_each_update(rules: &str) {
         roll.wait_for_line(&format!("updating 10.0.0.{number}"), 30 * SECONDS);
         nginx.stop(5 * SECONDS);
         for vip in ["10.0.0.100", "2001:db8::100"] {
-            assert!(connect_twice(vip).iter().all(|stream| get(stream, "/").unwrap()), "{vip}");
+            assert!(connect_twice(vip).iter().all(|stream| get(stream, "/").expect("a response")), "{vip}");
         }
         restarted.push(start_nginx(host));
         finish_update(&director, 0);
