@@ -2,7 +2,7 @@
 
 use lvs_core::conf::model::VirtualServer;
 use lvs_core::text::pluralize;
-use lvs_protocol::tcpcheck::{DrainMode, Drained, RequestError, WARNING_PREFIX};
+use lvs_protocol::tcpcheck::{DrainMode, Drained, Request, RequestError, WARNING_PREFIX};
 
 use crate::config::service_names::name;
 use crate::config::zero_weight::has_fallback;
@@ -32,6 +32,30 @@ pub(crate) struct DrainRequest {
 }
 
 impl DrainRequest {
+    /// Validates any of the requests that change the drain list.
+    pub(crate) fn of(monitor: &Monitor, request: Request) -> Result<Self, RequestError> {
+        use SharedEffect::{Keep, Replace};
+
+        let (finish, leave) = (DrainList::finish_evacuation, DrainList::leave_marks);
+        match request {
+            Request::Drain { servers, mode, require_quorum } => {
+                Self::new(monitor, servers, Some(mode), require_quorum)
+            }
+            Request::Resume(servers) => Self::new(monitor, servers, None, false),
+            Request::RollDrain(server) => Self::for_roll(monitor, server),
+            Request::JoinRoll { servers, require_quorum } => {
+                Self::new(monitor, servers, Some(DrainMode::Graceful), require_quorum)
+                    .map(Self::owned_by_roll)
+            }
+            Request::BeginEvacuation(servers) => Self::begin_evacuation(monitor, servers),
+            Request::FinishEvacuation(servers) => Self::finish_evacuation(monitor, servers, finish, Replace),
+            Request::FinishOwnEvacuation(servers) => Self::finish_evacuation(monitor, servers, finish, Keep),
+            Request::LeaveMarks(servers) => Self::finish_evacuation(monitor, servers, leave, Replace),
+            Request::LeaveOwnMarks(servers) => Self::finish_evacuation(monitor, servers, leave, Keep),
+            other => Err(RequestError::UnknownCommand(other.to_string())),
+        }
+    }
+
     /// Validates a request to drain `servers`, or to resume them if `mode` is `None`.
     pub(crate) fn new(
         monitor: &Monitor,
@@ -82,7 +106,7 @@ impl DrainRequest {
     }
 
     /// Makes this drain a roll's, so that it moves sticky clients, also after the roll has failed.
-    pub(crate) fn owned_by_roll(mut self) -> Self {
+    fn owned_by_roll(mut self) -> Self {
         for server in &self.servers {
             self.drains.add_for_roll(*server);
         }

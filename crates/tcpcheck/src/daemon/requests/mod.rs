@@ -8,18 +8,16 @@ use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::time::Time;
 use lvs_protocol::options_file::Scope;
-use lvs_protocol::tcpcheck::{DrainMode, Request, RequestError, Status, encode_response};
+use lvs_protocol::tcpcheck::{Request, RequestError, Status, encode_response};
 
 use super::Daemon;
 use crate::compat::snmp_tables::{self, Counters};
 use crate::control::drain_request::DrainRequest;
-use crate::control::drain_request::SharedEffect::{Keep, Replace};
 use crate::control::entries::format_entries;
 use crate::control::roll_state::roll_state;
 use crate::control::services_json::running_services;
 use crate::control::status_json::{mask_options, show_in_service, snapshot};
 use crate::control::{metrics, readiness};
-use crate::drain::drain_list::DrainList;
 use crate::monitor::check::changed_checks;
 use crate::passive::connection_counts::Counts;
 
@@ -48,8 +46,6 @@ impl Daemon {
         }
 
         let (monitor, now) = (&self.monitor, clock::now());
-        let (finish, leave) = (DrainList::finish_evacuation, DrainList::leave_marks);
-        let step = |servers, step, effect| DrainRequest::finish_evacuation(monitor, servers, step, effect);
         Ok(Some(match request {
             Request::Status | Request::StatusWithConnections => {
                 let has_connections = request == Request::StatusWithConnections;
@@ -76,34 +72,11 @@ impl Daemon {
                 }
                 String::new()
             }
-            Request::Drain { servers, mode, require_quorum } => self.change_drains(
-                line,
-                &DrainRequest::new(monitor, servers, Some(mode), require_quorum)?,
-                now,
-            )?,
-            Request::Resume(servers) => {
-                self.change_drains(line, &DrainRequest::new(monitor, servers, None, false)?, now)?
-            }
             Request::Attend(servers) => return self.attend(client, servers, now).map(|()| None),
-            Request::JoinRoll { servers, require_quorum } => {
-                let request = DrainRequest::new(monitor, servers, Some(DrainMode::Graceful), require_quorum)?;
-                self.change_drains(line, &request.owned_by_roll(), now)?
-            }
             Request::CanMove(servers) => self.can_move(&servers, now).map(|()| String::new())?,
             Request::BeginEvacuation(_) | Request::RollState(_) if self.kernel.is_none() => {
                 bail!(RequestError::NoTable)
             }
-            Request::BeginEvacuation(servers) => {
-                self.change_drains(line, &DrainRequest::begin_evacuation(monitor, servers)?, now)?
-            }
-            Request::FinishEvacuation(servers) => {
-                self.change_drains(line, &step(servers, finish, Replace)?, now)?
-            }
-            Request::FinishOwnEvacuation(servers) => {
-                self.change_drains(line, &step(servers, finish, Keep)?, now)?
-            }
-            Request::LeaveMarks(servers) => self.change_drains(line, &step(servers, leave, Replace)?, now)?,
-            Request::LeaveOwnMarks(servers) => self.change_drains(line, &step(servers, leave, Keep)?, now)?,
             Request::Confirmations => serde_json::to_string(
                 &self.sharing.as_mut().map(|sharing| sharing.confirmations(monitor.drains(), now)),
             )?,
@@ -111,9 +84,6 @@ impl Daemon {
             Request::Serving(server) => readiness::respond(monitor, server, None),
             Request::RollState(_) if self.announcement.is_some() => bail!(RequestError::ActiveActive),
             Request::RollState(server) => serde_json::to_string(&roll_state(monitor, server)?)?,
-            Request::RollDrain(server) => {
-                self.change_drains(line, &DrainRequest::for_roll(monitor, server)?, now)?
-            }
             Request::SyncRules => {
                 self.adopt_outside_edits_now(now);
                 String::new()
@@ -123,6 +93,7 @@ impl Daemon {
                 String::new()
             }
             Request::Typed(op) => self.handle_reported_edit(&op, now) + "\n",
+            drain => self.change_drains(line, &DrainRequest::of(monitor, drain)?, now)?,
         }))
     }
 
