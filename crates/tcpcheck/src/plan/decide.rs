@@ -68,7 +68,7 @@ pub(super) fn plan<'s>(servers: impl Iterator<Item = &'s Server> + Clone, host: 
     let is_updated_here = |s: &Server| host.has_command && s.state.drain == Some(Drain::Move);
     let nodest = resets_removed && closed(situation).any(|s| s.clients.has_connections || is_updated_here(s));
 
-    let poll = |s: &Server| {
+    let interval = |s: &Server| {
         if template || (resets_removed && !nodest && s.age(now) < ARRIVAL_TIME) {
             FAST_POLL
         } else if s.is_sticky_move()
@@ -80,10 +80,11 @@ pub(super) fn plan<'s>(servers: impl Iterator<Item = &'s Server> + Clone, host: 
             SLOW_POLL
         }
     };
+    let poll = closed(situation).filter(|s| moves_clients || s.awaits_script()).map(interval).min();
     Plan {
-        entries: servers.clone().map(|server| entry(server, situation)).collect(),
+        entries: servers.map(|server| entry(server, situation)).collect(),
         sysctls: SysctlPlan { nodest, resets_removed, template },
-        poll: closed(situation).filter(|s| moves_clients || s.awaits_script()).map(poll).min(),
+        poll,
     }
 }
 

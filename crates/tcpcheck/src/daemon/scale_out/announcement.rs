@@ -150,7 +150,7 @@ pub(in crate::daemon) fn clean_up(left: HostChanges, monitor: &Monitor, current:
     let vips =
         monitor.services.all_keys().chain(monitor.services.leaving()).filter_map(|key| vip(&key)).collect();
     let mut old = left.announced;
-    if let Some(Announcement { announcer, .. }) = current {
+    if let Some(announcer) = current.map(|current| &mut current.announcer) {
         announcer.set_local_routes(&vips, false);
         old.take_if(|old| *old == announcer.interface);
     }
