@@ -7,7 +7,7 @@ use lvs_core::sys::clock::sleep;
 use lvs_core::sys::process::thread;
 use lvs_protocol::tcpcheck::{Client, Drained};
 
-/// A roll sets this variable for its update command. A drain in that command belongs to the roll.
+/// A roll sets this variable to the current server for its update command.
 pub(super) const IN_ROLL: &str = "TCPCHECK_IN_ROLL";
 
 const STACK_BYTES: usize = 256 << 10;
@@ -16,6 +16,11 @@ const RECONNECT_DELAY: Duration = Duration::from_millis(50);
 /// Returns true if a roll's update command has started this process.
 pub(super) fn is_in_roll() -> bool {
     std::env::var_os(IN_ROLL).is_some()
+}
+
+/// Returns true if a drain of `servers` belongs to a roll. One that names the roll's own server takes that from it instead.
+pub(super) fn joins_roll(servers: &[Drained]) -> bool {
+    std::env::var(IN_ROLL).is_ok_and(|own| servers.iter().all(|server| server.to_string() != own))
 }
 
 /// Begins the evacuation of `servers`, or a roll if there are none. Fails if another such command is running.

@@ -15,7 +15,7 @@ use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::options_file::is_reset_after_running;
 use lvs_protocol::tcpcheck::{Client, DrainMode, Drained, Request, RequestError};
 
-use super::attendance::is_in_roll;
+use super::attendance::{is_in_roll, joins_roll};
 use super::client::{print_response, warn};
 use super::other_addresses::warn_of_other_addresses;
 use super::other_directors::{
@@ -147,7 +147,7 @@ pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
 
     let (daemon, servers) = (args.change.daemon.client()?, &args.change.servers);
     let require_quorum = args.require_quorum;
-    change(&args.change, |servers| match (args.now, is_in_roll()) {
+    change(&args.change, |servers| match (args.now, joins_roll(&servers)) {
         (true, _) => Request::Drain { servers, mode: DrainMode::Now, require_quorum },
         (false, false) => Request::Drain { servers, mode: DrainMode::Graceful, require_quorum },
         (false, true) => Request::JoinRoll { servers, require_quorum },

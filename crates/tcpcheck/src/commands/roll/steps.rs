@@ -148,7 +148,7 @@ impl Step<'_> {
 
         let started = self.wait_for_connections(signals).and_then(|()| {
             self.print(&format!("running {}", self.args.command[0]));
-            update_command::start(program, &self.args.command_for(self.server))
+            update_command::start(program, &self.args.command_for(self.server), self.server)
         });
         if started.is_err() && !self.is_repeat && self.state_of_own_drain().is_ok() {
             self.daemon.send(&Request::Resume(vec![self.server]))?;

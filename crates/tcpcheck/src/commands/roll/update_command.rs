@@ -11,6 +11,7 @@ use lvs_core::runtime::scripts::security::{ProgramError, find};
 use lvs_core::sys::file;
 use lvs_core::sys::poll::{Signals, readable_within};
 use lvs_core::sys::process::child::reset_sigchld;
+use lvs_protocol::tcpcheck::Drained;
 use nix::spawn::{PosixSpawnAttr, PosixSpawnFileActions, PosixSpawnFlags, posix_spawn};
 use nix::sys::signal::Signal::{SIGCHLD, SIGHUP, SIGINT, SIGPIPE, SIGTERM};
 use nix::sys::signal::{SigSet, kill};
@@ -39,9 +40,9 @@ pub(super) fn locate(name: &str) -> Result<PathBuf> {
 }
 
 /// Starts a program with no signal blocked, which `std::process::Command` cannot do. Ignored signals stay ignored, for `nohup`.
-pub(super) fn start(program: &Path, args: &[String]) -> Result<Pid> {
+pub(super) fn start(program: &Path, args: &[String], server: Drained) -> Result<Pid> {
     let args = args.iter().map(|arg| CString::new(arg.as_str())).collect::<Result<Vec<_>, _>>()?;
-    let mut environment = vec![CString::new(format!("{IN_ROLL}=1"))?];
+    let mut environment = vec![CString::new(format!("{IN_ROLL}={server}"))?];
     for (name, value) in std::env::vars_os() {
         environment.push(CString::new([name.as_bytes(), b"=", value.as_bytes()].concat())?);
     }
