@@ -23,7 +23,7 @@ fn start(host: &Host, unit: &str, file: &str) -> Daemon {
     let setting =
         |name: &str| text.lines().find_map(|l| l.strip_prefix(name)).expect("a setting of the unit");
     let allowed = setting("CapabilityBoundingSet=").to_lowercase().replace("cap_", "+").replace(' ', ",");
-    let command = setting("ExecStart=").split(" $").next().unwrap_or_default();
+    let command = setting("ExecStart=");
     host.write("/run/unit.conf", file);
     host.spawn(&format!(
         "setpriv --no-new-privs --bounding-set=-all,{allowed} {command} --config /run/unit.conf"

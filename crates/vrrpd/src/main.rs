@@ -1,12 +1,12 @@
 //! The `vrrpd` binary. When it is invoked as `keepalived`, it accepts keepalived's command line.
 
-use std::ffi::OsString;
 use std::process::ExitCode;
 
 use lvs_core::runtime::cli::finish;
+use lvs_protocol::options_file::{Daemon, arguments};
 
 fn main() -> ExitCode {
-    let args: Vec<OsString> = std::env::args_os().collect();
+    let args = arguments(Daemon::Vrrpd);
     if lvs_supervisor::is_invoked_as_keepalived(args.first()) {
         finish("keepalived", lvs_supervisor::run(args))
     } else {

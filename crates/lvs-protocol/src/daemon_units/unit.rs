@@ -1,6 +1,7 @@
 //! How vrrpd.service and tcpcheck.service build their daemon's command line.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::path::Path;
 
 use lvs_core::conf::schema::Tool;
@@ -8,7 +9,9 @@ use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::sys::file;
 use lvs_core::sys::process::discovery;
 
+use super::arguments::{COMMON_VARIABLE, FROM_ENVIRONMENT, expand};
 use super::syntax::split;
+use super::variable::Variable;
 
 /// The file for the options of both daemons.
 pub const PATH: &str = "/etc/default/lvs-tools";
@@ -75,7 +78,7 @@ impl Daemon {
                 Self::Tcpcheck => first == "watch",
             });
             if is_daemon {
-                lines.push(line);
+                lines.push(expand(self, line, |name| variable_of_process(pid, name)));
             }
         }
         lines
@@ -94,6 +97,15 @@ impl Daemon {
             Self::Tcpcheck => &["--ipvs"],
         }
     }
+}
+
+/// Returns an environment variable of another process. A user who may not read it gets the value in the files.
+fn variable_of_process(pid: impl Display, name: &'static str) -> Option<String> {
+    let Ok(environment) = std::fs::read(format!("/proc/{pid}/environ")) else {
+        return Some(Variable::read(name).ok()?.value.into_iter().map(|(_, c)| c).collect());
+    };
+    let environment = String::from_utf8_lossy(&environment);
+    environment.split('\0').find_map(|entry| entry.strip_prefix(name)?.strip_prefix('=')).map(str::to_owned)
 }
 
 /// Returns the text of the daemon's unit, followed by its overrides.
@@ -120,13 +132,16 @@ pub(crate) fn read_unit(daemon: Daemon) -> String {
 /// much that its command line, or the files and interfaces that it sees, are unknown.
 pub(crate) fn environment(daemon: Daemon, unit: &str) -> Option<BTreeMap<String, Vec<String>>> {
     let fixed = [daemon.command(), daemon.fixed_options()].concat().join(" ");
-    let standard_command = format!("{fixed} $OPTIONS ${}", daemon.variable());
+    // A site's own unit may let systemd expand the variables.
+    let standard_commands =
+        [format!("{fixed} {FROM_ENVIRONMENT}"), format!("{fixed} ${COMMON_VARIABLE} ${}", daemon.variable())];
+    let is_standard = |command: &str| standard_commands.iter().any(|standard| command.ends_with(standard));
     let mut variables = BTreeMap::new();
     for line in unit.replace("\\\n", " ").lines() {
         let Some((key, value)) = line.split_once('=') else { continue };
         let value = value.trim();
         match key.trim() {
-            "ExecStart" if !value.is_empty() && !value.ends_with(&standard_command) => return None,
+            "ExecStart" if !value.is_empty() && !is_standard(value) => return None,
             "EnvironmentFile" if !ENVIRONMENT_FILES.contains(&value.trim_start_matches('-')) => return None,
             "NetworkNamespacePath" | "RootDirectory" | "WorkingDirectory" | "LoadCredential" => return None,
             "Environment" if value.contains('%') => return None,

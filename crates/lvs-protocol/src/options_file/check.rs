@@ -14,13 +14,13 @@ use lvs_core::sys::output::{Results, print_error};
 
 use super::ignored_text::ignored_text;
 use super::next_start::{
-    COMMON_VARIABLE, UnknownOptions, arguments, default_config, next_options, uses_options,
-    vrrpd_options_with_default_config,
+    UnknownOptions, arguments, default_config, next_options, uses_options, vrrpd_options_with_default_config,
 };
 use super::private_includes::validate_readable_part;
 use super::validate::{Accepted, DaemonOptions, Problem};
 use crate::candidates::{self, MAX_OPTIONS_BYTES};
 use crate::config_source::no_director_hint;
+use crate::daemon_units::arguments::COMMON_VARIABLE;
 use crate::daemon_units::unit::{self, Daemon, ENVIRONMENT_FILES, PATH};
 use crate::daemon_units::variable::{Variable, value, value_in, words_in};
 

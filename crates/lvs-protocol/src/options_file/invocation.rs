@@ -12,6 +12,7 @@ use lvs_core::sys::process::permission_hint::permission_hint;
 use serde::{Deserialize, Serialize};
 
 use super::reload::RunningOptions;
+use crate::daemon_units::arguments::arguments;
 use crate::daemon_units::unit::Daemon;
 use crate::daemon_units::variable::{value, value_in};
 use crate::plan::Settings;
@@ -48,7 +49,7 @@ impl Invocation {
         config: Option<&LoadedConfig>,
         settings: Settings,
     ) -> Self {
-        let arguments = env::args_os().skip(daemon.command().len());
+        let arguments = arguments(daemon).into_iter().skip(daemon.command().len());
         Self {
             version: VERSION.to_owned(),
             directory: env::current_dir().ok(),

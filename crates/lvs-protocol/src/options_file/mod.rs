@@ -1,4 +1,4 @@
-//! The daemons' options in /etc/default/lvs-tools, which systemd appends to their command lines.
+//! The daemons' options in /etc/default/lvs-tools, which systemd passes in their environment.
 //!
 //! `next_start` builds a daemon's command line from what `daemon_units` has read. `validate` applies the daemon's own parser on
 //! behalf of `check` and `reload`, and `diagnose` locates the problems. `ignored_text` finds what never reaches that parser.
@@ -16,6 +16,7 @@ mod reload;
 mod tests;
 mod validate;
 
+pub use crate::daemon_units::arguments::arguments;
 pub use crate::daemon_units::unit::{Daemon, PATH};
 pub use crate::daemon_units::variable::{is_mentioned, value, value_in, values_in, words, words_in};
 pub use check::CheckCommand;

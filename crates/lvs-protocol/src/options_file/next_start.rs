@@ -5,11 +5,9 @@ use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::sys::process::deployment::Deployment;
 
 use crate::config_source::default_file;
+use crate::daemon_units::arguments::COMMON_VARIABLE;
 use crate::daemon_units::unit::{self, Daemon};
 use crate::daemon_units::variable::{self, Variable, value_in};
-
-/// The variable that both units pass before the daemon's own.
-pub(super) const COMMON_VARIABLE: &str = "OPTIONS";
 
 /// Returns true if the daemon has options on this host, and is run neither by the `keepalived` command nor by a script.
 pub(super) fn uses_options(daemon: Daemon) -> bool {

@@ -11,6 +11,7 @@ use super::next_start::is_read_by_systemd;
 use super::validate::{Accepted, DaemonOptions};
 use crate::checksums::Checksum;
 use crate::config_source::APPLY_COMMAND;
+use crate::daemon_units::arguments::arguments;
 use crate::daemon_units::unit::Daemon;
 use crate::daemon_units::variable::{Variable, words};
 use crate::tcpcheck::WARNING_PREFIX;
@@ -92,7 +93,7 @@ impl RunningOptions {
         if compatibility == Compatibility::Keepalived {
             return None;
         }
-        let arguments = std::env::args_os().skip(daemon.command().len()).map(OsString::into_string);
+        let arguments = arguments(daemon).into_iter().skip(daemon.command().len()).map(OsString::into_string);
         Self::new(&arguments.collect::<Result<Vec<_>, _>>().ok()?, words(daemon))
     }
 

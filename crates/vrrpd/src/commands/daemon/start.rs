@@ -8,7 +8,7 @@ use log::LevelFilter;
 use lvs_core::runtime::config::enter_namespace;
 use lvs_core::runtime::daemon::{events, start_failure};
 use lvs_core::sys::process::pid1_init;
-use lvs_protocol::options_file::{DaemonOptions, RunningOptions, Scope};
+use lvs_protocol::options_file::{DaemonOptions, RunningOptions, Scope, arguments};
 
 use super::option_notes::ignored_options;
 use super::single_router::RouterArgs;
@@ -121,7 +121,8 @@ pub(in crate::commands) fn daemon(run: DaemonArgs) -> ExitCode {
         log::error!("{e}");
     }
     if let Some(config) = &path {
-        let words: Vec<_> = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
+        let words: Vec<_> =
+            arguments(DaemonArgs::DAEMON).iter().map(|word| word.to_string_lossy().into_owned()).collect();
         for (_, warning) in ignored_options(&words, config) {
             log::warn!("{warning}");
         }
