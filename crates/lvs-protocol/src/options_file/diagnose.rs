@@ -8,6 +8,8 @@ use crate::daemon_units::password::mask_passwords;
 use crate::daemon_units::syntax::{Word, split, statements};
 use crate::daemon_units::variable::Variable;
 
+/// The kernel's `MAX_ARG_STRLEN`, less the equals sign and the final zero byte.
+const MAX_VARIABLE_BYTES: usize = 128 * 1024 - 2;
 const INVALID: &str = "invalid-options";
 
 impl Variable {
@@ -16,6 +18,12 @@ impl Variable {
     pub(super) fn findings(&self, problems: &[Problem], if_unavailable: Severity) -> Vec<Diag> {
         if let Some(word) = &self.ignored {
             return vec![self.finding(Severity::Error, INVALID, Some(word), &self.why_ignored(word))];
+        }
+        let bytes = self.name.len() + self.value.iter().map(|(_, c)| c.len_utf8()).sum::<usize>();
+        if bytes > MAX_VARIABLE_BYTES {
+            let message = "Linux starts no program with a variable of over 128 KiB; give most services the \
+                general settings, or move some options to OPTIONS with 'systemctl edit'";
+            return vec![self.finding(Severity::Error, INVALID, None, message)];
         }
         if problems.iter().any(Problem::prevents_start) {
             if let Some((word, message)) = self.syntax_mistake() {
