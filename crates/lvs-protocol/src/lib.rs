@@ -23,6 +23,7 @@ pub mod plan;
 pub mod reset_after_advice;
 pub mod rs_prep;
 pub mod running_table;
+pub mod safeguards;
 mod server_selection;
 pub mod shared_drains;
 pub mod sysctl_command;

@@ -298,6 +298,11 @@ impl WatchArgs {
         self.announce.is_some() || self.by_vip
     }
 
+    /// Returns true if the drains outlast a reboot. A drain file would replace them anyway.
+    pub(crate) fn stores_drains(&self) -> bool {
+        self.rules.is_some() && self.drain_file.is_none()
+    }
+
     /// Returns the name under which the daemon runs.
     pub(crate) fn compatibility(&self) -> Compatibility {
         self.braces.compatibility()

@@ -118,7 +118,7 @@ impl Daemon {
                 .map_err(io::Error::other)?,
             checksums: ChecksumPublisher::new(args),
             addresses: LocalAddresses::new(args),
-            state_file: StateFile::new(place)?,
+            state_file: StateFile::new(place, args)?,
             served: ServedFile::new(place),
             source,
             checks,

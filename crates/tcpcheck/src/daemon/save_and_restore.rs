@@ -17,6 +17,7 @@ use crate::config::run_file;
 use crate::daemon::args::WatchArgs;
 use crate::drain::drain_file::DrainFile;
 use crate::drain::drain_list::DrainList;
+use crate::drain::stored::{self, DrainStore};
 use crate::kernel::backup_only::handover_may_zero_weights;
 use crate::kernel::state_file;
 use crate::kernel::state_file::{DaemonState, HostChanges};
@@ -52,6 +53,9 @@ pub(super) fn load_saved_state(
         notes.extend(shortened(stays.map(line).collect()).map(|line| (Level::Warn, line)));
     }
 
+    if args.stores_drains() && previous.config.is_empty() {
+        saved_state.drains = drains_before_boot(config, &mut notes);
+    }
     if let Some(file) = drain_file {
         saved_state.drains = file.replace(&saved_state.drains);
     }
@@ -71,16 +75,39 @@ pub(super) fn load_saved_state(
     Ok((saved_state, notes))
 }
 
+/// Returns the stored drains of the configured servers. Any other server may have been replaced by now.
+fn drains_before_boot(config: &Config, notes: &mut LogLines) -> DrainList {
+    let stored = stored::load().unwrap_or_else(|why| {
+        notes.push((
+            Level::Error,
+            format!("{why:#}; the drains from before the boot are lost, so repeat them"),
+        ));
+        DrainList::default()
+    });
+    // A rule that was skipped, perhaps for want of DNS, may have the server.
+    let unknown = stored.unknown(config).filter(|_| config.left_out.is_empty());
+    let drains = unknown.fold(stored.clone(), |drains, server| drains.without(server));
+    let lines = drains.entries().map(|server| format!("{server} stays drained, as before the boot"));
+    notes.extend(shortened(lines.collect()).map(|line| (Level::Info, line)));
+    drains
+}
+
 /// The daemon's state file. Without `--ipvs`, there is none.
 pub(super) struct StateFile {
     path: Option<PathBuf>,
     /// When to repeat a failed write.
     retry: Option<Time>,
+    /// The copy of the drains that outlasts a reboot.
+    pub stored_drains: Option<DrainStore>,
 }
 
 impl StateFile {
-    pub(super) fn new(place: Option<usize>) -> io::Result<Self> {
-        Ok(Self { path: place.map(|place| run_file(place, ".json")).transpose()?, retry: None })
+    pub(super) fn new(place: Option<usize>, args: &WatchArgs) -> io::Result<Self> {
+        Ok(Self {
+            path: place.map(|place| run_file(place, ".json")).transpose()?,
+            retry: None,
+            stored_drains: args.stores_drains().then(DrainStore::start).transpose()?,
+        })
     }
 
     /// Returns when [`Self::save`] must be repeated.
@@ -117,6 +144,12 @@ impl StateFile {
         })
     }
 
+    pub(super) fn store_drains(&mut self, drains: &DrainList) {
+        if let Some(store) = &mut self.stored_drains {
+            store.save(drains);
+        }
+    }
+
     /// Writes the file and schedules a retry on failure. Only the first of consecutive errors is logged.
     pub(super) fn save(
         &mut self,
@@ -126,6 +159,7 @@ impl StateFile {
         owner: &ServiceOwner,
         now: Time,
     ) {
+        self.store_drains(monitor.drains());
         let written = self.write(monitor, monitor.drains(), args, host_changes);
         let failed = self.retry.take().is_some();
         match written.and_then(|()| record_claim(owner, monitor)) {

@@ -38,6 +38,9 @@ impl Daemon {
             Some(kernel) => kernel.leave(),
             None => {}
         }
+        if let Some(store) = self.state_file.stored_drains.take() {
+            store.finish();
+        }
         self.notify.finish();
     }
 }

@@ -268,6 +268,7 @@ impl Daemon {
         self.log_removed_services();
         // The monitor has started from the table that was just read, so there is nothing to adopt.
         self.write(now);
+        self.state_file.store_drains(self.monitor.drains());
         if self.rules.as_mut().is_some_and(|rules| !rules.finish_start()) {
             self.runtime.request_reload(None);
         }

@@ -5,4 +5,6 @@
 pub(crate) mod drain_file;
 pub mod drain_list;
 pub(crate) mod evacuation;
+pub(crate) mod saved;
 pub(crate) mod shared;
+pub(crate) mod stored;

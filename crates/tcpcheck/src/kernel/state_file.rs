@@ -1,6 +1,5 @@
 //! The daemon's state file in /run/lvs, which preserves owned services, drains and manual edits across restarts.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::Path;
@@ -14,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::config::check_options::CheckOptions;
 use crate::drain::drain_list::DrainList;
+use crate::drain::saved::SavedDrains;
 use crate::monitor::SavedState;
 use crate::monitor::service::manual_edits::edit::ServiceChange;
 
@@ -21,24 +21,8 @@ use crate::monitor::service::manual_edits::edit::ServiceChange;
 #[derive(Default, Serialize, Deserialize)]
 struct Saved {
     owned: Vec<ServiceKey>,
-    drained: String,
-    /// The entries of `drained` that belong to a roll.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    drained_by_roll: Vec<String>,
-    /// The drained servers whose evacuation has finished.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    evacuated: Vec<String>,
-    /// The drained servers that an evacuation has removed from their firewall marks.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    out_of_marks: Vec<String>,
-    /// Like `evacuated` and `out_of_marks`, but not shared. An older release would share those, so it loads a plain drain.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    evacuated_here: Vec<String>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    out_of_marks_here: Vec<String>,
-    /// With `--share-drains`: when each server was last drained or resumed, in milliseconds since 1970.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    drain_stamps: BTreeMap<String, u64>,
+    #[serde(flatten)]
+    drains: SavedDrains,
     /// The path of the configuration that defined the owned services.
     #[serde(default)]
     config: String,
@@ -104,45 +88,21 @@ pub(crate) fn load(path: &Path) -> anyhow::Result<DaemonState> {
     };
     let saved: Saved =
         serde_json::from_slice(&text).map_err(|e| forgotten(path, &format!("is not understood: {e}")))?;
-    let (mut drains, wrong) = DrainList::parse(&saved.drained);
-    for server in saved.drained_by_roll.iter().filter_map(|server| server.parse().ok()) {
-        drains.add_for_roll(server);
-    }
-    for server in saved.evacuated.iter().filter_map(|server| server.parse().ok()) {
-        drains.finish_evacuation(server);
-    }
-    for server in saved.out_of_marks.iter().filter_map(|server| server.parse().ok()) {
-        drains.leave_marks(server);
-    }
-    for server in saved.evacuated_here.iter().filter_map(|server| server.parse().ok()) {
-        drains.without_sharing(server, DrainList::finish_evacuation);
-    }
-    for server in saved.out_of_marks_here.iter().filter_map(|server| server.parse().ok()) {
-        drains.without_sharing(server, DrainList::leave_marks);
-    }
-    for (server, stamp) in &saved.drain_stamps {
-        drains.stamps_mut().extend(server.parse().ok().map(|server| (server, *stamp)));
-    }
-    match wrong.first() {
-        Some((_, why)) => Err(forgotten(path, &format!("is not understood: {why}"))),
-        None => {
-            let by_hand = saved.by_hand.iter().filter_map(|c| Some((rule_line(&c.rule)?, c.weight_in_file)));
-            let by_hand = by_hand.collect();
-            let owned = saved.owned.into_iter().collect();
-            let saved_state = SavedState {
-                owned,
-                drained_before: drains.clone(),
-                drains,
-                was_quiescent: saved.quiesces,
-                edits: by_hand,
-                service_edits: saved.edited_services,
-                kept: saved.kept.into_iter().collect(),
-                blocked_probes: saved.blocked_probes.into_iter().collect(),
-                ..SavedState::default()
-            };
-            Ok(DaemonState { saved_state, config: saved.config, checks: saved.checks })
-        }
-    }
+    let drains = DrainList::try_from(saved.drains)
+        .map_err(|why| forgotten(path, &format!("is not understood: {why}")))?;
+    let by_hand = saved.by_hand.iter().filter_map(|c| Some((rule_line(&c.rule)?, c.weight_in_file)));
+    let saved_state = SavedState {
+        owned: saved.owned.into_iter().collect(),
+        drained_before: drains.clone(),
+        drains,
+        was_quiescent: saved.quiesces,
+        edits: by_hand.collect(),
+        service_edits: saved.edited_services,
+        kept: saved.kept.into_iter().collect(),
+        blocked_probes: saved.blocked_probes.into_iter().collect(),
+        ..SavedState::default()
+    };
+    Ok(DaemonState { saved_state, config: saved.config, checks: saved.checks })
 }
 
 /// Returns what the previous daemon has left outside the table.
@@ -167,17 +127,7 @@ pub(crate) fn save(path: &Path, state: DaemonState, host_changes: HostChanges) -
         state.saved_state;
     let saved = Saved {
         owned: owned.into_iter().collect(),
-        drained: drains.to_string(),
-        drained_by_roll: drains.of_rolls().iter().map(ToString::to_string).collect(),
-        evacuated: drains.evacuated().difference(drains.unshared()).map(ToString::to_string).collect(),
-        out_of_marks: drains.out_of_marks().difference(drains.unshared()).map(ToString::to_string).collect(),
-        evacuated_here: drains.evacuated().intersection(drains.unshared()).map(ToString::to_string).collect(),
-        out_of_marks_here: drains
-            .out_of_marks()
-            .intersection(drains.unshared())
-            .map(ToString::to_string)
-            .collect(),
-        drain_stamps: drains.stamps().iter().map(|(server, stamp)| (server.to_string(), *stamp)).collect(),
+        drains: SavedDrains::from(&drains),
         config: state.config,
         checks: state.checks,
         quiesces: was_quiescent,

@@ -4,7 +4,7 @@ use anyhow::{Result, bail, ensure};
 use lvs_core::time::Time;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::shared_drains::FromVrrpd;
-use lvs_protocol::tcpcheck::{Drained, RequestError};
+use lvs_protocol::tcpcheck::{Drained, RequestError, WARNING_PREFIX};
 
 use crate::control::drain_request::DrainRequest;
 use crate::daemon::Daemon;
@@ -30,7 +30,16 @@ impl Daemon {
 
         self.apply_drains(drains, &request.servers, now);
         self.send_drains();
-        Ok(request.response(&self.monitor))
+        let mut response = request.response(&self.monitor);
+        let is_drain = request.servers.iter().any(|server| self.monitor.drains().covers(*server));
+        let store = self.state_file.stored_drains.as_ref().filter(|_| is_drain);
+        if let Some(why) = store.and_then(|store| store.safeguard().reason) {
+            response = format!(
+                "{}\n{WARNING_PREFIX}a reboot of this director ends the drain: {why}\n",
+                response.trim_end()
+            );
+        }
+        Ok(response)
     }
 
     /// Replaces the drain list, and writes the table. The new states of `servers` replace their manual edits.
@@ -41,6 +50,7 @@ impl Daemon {
         self.monitor.set_drains(drains, now);
         self.rolls.review_soon(now);
         self.cycle(now);
+        self.state_file.store_drains(self.monitor.drains());
         self.publish_checksums(now);
     }
 
