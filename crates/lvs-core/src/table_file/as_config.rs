@@ -89,11 +89,13 @@ fn add_checks(key: &ServiceKey, service: &mut VirtualServer) -> Option<Diag> {
         }
     };
     let message = format!(
-        "{key} gets no TCP check, because {why}; without another check, failed servers stay in the table"
+        "{key} gets no TCP check, because {why}; without another check, a failed application goes unnoticed"
     );
     let example = match key {
         ServiceKey::Mark { mark, .. } => format!("fwmark:{mark}=http://:80/healthz"),
-        ServiceKey::Addr { vip, .. } => format!("{vip}=ping://"),
+        ServiceKey::Addr { vip, .. } if vip.port == 53 => format!("{vip}=dns://"),
+        ServiceKey::Addr { protocol: Protocol::Udp, vip } => format!("{vip}=udp://:{}", vip.port),
+        ServiceKey::Addr { vip, .. } => format!("{vip}=http://:80/healthz"),
     };
     let help = format!("give 'tcpcheck watch' a check for it, such as --check {example}");
     let warning = Diag::new(Severity::Warning, "no-checker", None, message);

@@ -7,6 +7,7 @@ use lvs_core::runtime::notify::NotifyStatus;
 use serde::{Deserialize, Serialize};
 
 use crate::checksums::ComparedState;
+use crate::safeguards::Safeguard;
 
 /// A snapshot of the daemon's state.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -43,6 +44,9 @@ pub struct Status {
     /// The checks and settings that select no service.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unused_checks: Vec<UnusedCheck>,
+    /// With `--rules`, the state of each safeguard.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub safeguards: Vec<Safeguard>,
     /// The notify scripts that have failed.
     #[serde(flatten)]
     pub notify: NotifyStatus,
@@ -197,6 +201,12 @@ pub struct Check {
     /// True if the command of a MISC_CHECK could not be started.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub not_started: bool,
+    /// True if the certificate has expired, which does not count because no server of the service has a valid one.
+    #[serde(rename = "expired", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_expired: bool,
+    /// True if the check shows only that the host has power.
+    #[serde(rename = "host_only", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_host_only: bool,
 }
 
 /// The connection counters of a real server.

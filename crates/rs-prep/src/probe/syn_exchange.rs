@@ -13,7 +13,6 @@ use lvs_core::addr::{Endpoint, Mac};
 use lvs_core::sys::clock;
 use lvs_core::sys::ethernet::channel::PORTS;
 use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
-use lvs_core::sys::socket::raw::Route;
 use lvs_protocol::rs_prep::PortState;
 
 use super::address_resolution::Claims;
@@ -26,9 +25,6 @@ use crate::host::HostState;
 pub(super) const NEXT_HOP_TIMEOUT: Duration = Duration::from_millis(100);
 /// Each SYN in flight, and its primer, needs one of the source [`PORTS`].
 const MAX_IN_FLIGHT: usize = 2048;
-const ETHERNET_HEADER_BYTES: usize = 14;
-const IPPROTO_IPIP: u8 = 4;
-const IPPROTO_IPV6: u8 = 41;
 
 /// A SYN for one real server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,12 +60,7 @@ impl Syn {
     ) -> Result<()> {
         let path = Path { own: wire.mac, mac: self.mac, from: Endpoint::new(self.from, port), to: self.to };
         let frame = build(&path, sequence);
-        if !self.is_tunneled {
-            return wire.send(&frame);
-        }
-        let protocol = if self.rip.is_ipv4() { IPPROTO_IPIP } else { IPPROTO_IPV6 };
-        let outer = Route { src: self.from, dst: self.rip, ttl: 64, id: 0 };
-        wire.send(&ethernet::direct(wire.mac, self.mac, protocol, outer, &frame[ETHERNET_HEADER_BYTES..]))
+        wire.send(&if self.is_tunneled { ethernet::tunneled(&frame, &path, self.rip) } else { frame })
     }
 
     /// Sends the server this host's MAC address, so that it need not ask. A simulated client has none.
@@ -77,9 +68,10 @@ impl Syn {
         if !host.addresses_of(self.from).any(|own| own.device == wire.device) {
             return Ok(());
         }
-        let mut frame = ethernet::cache_update_request(wire.mac, self.from, self.rip);
-        frame[..self.mac.0.len()].copy_from_slice(&self.mac.0);
-        wire.send(&frame)
+        wire.send(&ethernet::readdressed(
+            ethernet::cache_update_request(wire.mac, self.from, self.rip),
+            self.mac,
+        ))
     }
 }
 

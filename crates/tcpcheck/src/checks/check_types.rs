@@ -19,7 +19,7 @@ use crate::checks::smtp::SmtpCheck;
 pub enum Task {
     /// TCP_CHECK: opens a TCP connection.
     Tcp(Dial),
-    /// TCP_CHECK with `--via vip`: sends a SYN for the VIP to the real server's MAC address.
+    /// The probe of the VIP: sends a SYN for the VIP to the real server's MAC address.
     Vip(Box<VipCheck>),
     /// HTTP_GET or SSL_GET: fetches and validates pages.
     Http(Arc<HttpCheck>),
@@ -35,6 +35,8 @@ pub enum Task {
     Bfd(Arc<BfdSession>),
     /// PING_CHECK: sends an ICMP echo request. The port is ignored.
     Ping(Dial),
+    /// Asks a host on the LAN for its MAC address, and pings any other. The port is ignored.
+    Host(Dial),
     /// MISC_CHECK: runs a command.
     Misc(Arc<MiscCheck>),
 }
@@ -43,7 +45,7 @@ impl Task {
     /// Returns where the check sends its packets, if it sends any.
     pub(crate) fn dial(&self) -> Option<&Dial> {
         match self {
-            Self::Tcp(dial) | Self::Ping(dial) => Some(dial),
+            Self::Tcp(dial) | Self::Ping(dial) | Self::Host(dial) => Some(dial),
             Self::Vip(via) => Some(&via.dial),
             Self::Http(http) => Some(&http.dial),
             Self::Udp(udp) => Some(&udp.dial),
@@ -58,7 +60,7 @@ impl Task {
         match self {
             Self::Tcp(_) | Self::Vip(_) => true,
             Self::Http(_) | Self::Udp(_) | Self::Smtp(_) | Self::Dns(_) => false,
-            Self::File(_) | Self::Bfd(_) | Self::Ping(_) | Self::Misc(_) => false,
+            Self::File(_) | Self::Bfd(_) | Self::Ping(_) | Self::Host(_) | Self::Misc(_) => false,
         }
     }
 
@@ -67,8 +69,13 @@ impl Task {
         match self {
             Self::Tcp(_) | Self::Vip(_) | Self::Http(_) | Self::Udp(_) | Self::Smtp(_) | Self::Dns(_) => true,
             Self::File(_) | Self::Bfd(_) | Self::Misc(_) => true,
-            Self::Ping(_) => false,
+            Self::Ping(_) | Self::Host(_) => false,
         }
+    }
+
+    /// Returns true if a healthy server may fail the check, so that only the daemon can tell whether that counts.
+    pub(crate) fn needs_proof(&self) -> bool {
+        matches!(self, Self::Host(_)) || matches!(self, Self::Vip(via) if via.needs_proof)
     }
 
     /// Returns false if the check passes by getting no error until its timeout, so that its duration says nothing.
@@ -97,6 +104,11 @@ pub struct VipCheck {
     /// True if the server may be another director, whose IPVS would forward a SYN for the VIP to any server. Unless only this
     /// host forwards, the check then also passes if the server's own address accepts a SYN.
     pub may_be_director: bool,
+    /// True if the SYN goes through the server's IPIP tunnel.
+    pub is_tunneled: bool,
+    /// True if a failure counts only once the probe has passed, or clients fail too. Such a probe runs beside the server's
+    /// other checks, so it never connects.
+    pub needs_proof: bool,
 }
 
 // `SilentVip` in lvs-protocol parses the descriptions of `Task::Vip`.
@@ -118,6 +130,7 @@ impl fmt::Display for Task {
             Self::File(check) => write!(f, "read {}", *check.file.path),
             Self::Bfd(session) => write!(f, "look at the BFD session with {}", *session.neighbour),
             Self::Ping(dial) => write!(f, "ping {}", dial.to.addr),
+            Self::Host(dial) => write!(f, "look for the host {}", dial.to.addr),
             Self::Misc(misc) => write!(f, "run {}", misc.command.name()),
         }
     }

@@ -11,6 +11,8 @@ use nix::libc::{
     ENOBUFS, ENOMEM, ENOSYS, ETIMEDOUT,
 };
 
+use super::via_vip::Obstacle;
+
 /// The outcome of one check attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
@@ -99,6 +101,12 @@ pub(crate) enum Reason {
     Overdue(Duration),
     /// The host does not answer ARP, or a router reports it as unreachable. For a missing route, see `NoRoute`.
     Unreachable,
+    /// A host on the LAN has not answered a direct ARP request or neighbor solicitation.
+    NoArpReply,
+    /// A probe of the VIP cannot be sent.
+    NoFrames(Obstacle),
+    /// The page is fine, but the server's certificate has expired.
+    ExpiredCertificate,
     /// This host or a router has no route to the server.
     NoRoute,
     /// The connection was reset.
@@ -139,15 +147,16 @@ impl Reason {
 
     /// Returns true if the server has responded, but not as expected.
     pub(crate) fn is_response(&self) -> bool {
-        matches!(self, Self::HttpStatus(..) | Self::Answer(_))
+        matches!(self, Self::HttpStatus(..) | Self::Answer(_) | Self::ExpiredCertificate)
     }
 
-    /// Describes for how long this failure of a broken MISC_CHECK does not count.
+    /// Describes for how long this failure does not count.
     pub(crate) fn excuse(&self) -> &'static str {
-        if self.is_not_started() {
-            "counted as passed until it starts"
-        } else {
-            "counted as passed until it succeeds for a server of this service"
+        match self {
+            _ if self.is_not_started() => "counted as passed until it starts",
+            Self::Command(_) => "counted as passed until it succeeds for a server of this service",
+            Self::ExpiredCertificate => "counted as passed while no server of this service has a valid one",
+            _ => "counted as passed until the host has answered once",
         }
     }
 
@@ -187,12 +196,12 @@ impl Reason {
             Self::TimedOut | Self::Silent(_) | Self::SlowPage | Self::SlowReply(_) | Self::Overdue(_) => {
                 "timeout"
             }
-            Self::Unreachable | Self::NoRoute => "unreachable",
+            Self::Unreachable | Self::NoRoute | Self::NoArpReply | Self::NoFrames(_) => "unreachable",
             Self::Reset => "reset",
             Self::Source => "source",
             Self::Errno(_) => "error",
             Self::Unknown => "unknown",
-            Self::HttpStatus(..) | Self::Answer(_) | Self::Command(_) => "answer",
+            Self::HttpStatus(..) | Self::Answer(_) | Self::Command(_) | Self::ExpiredCertificate => "answer",
         }
     }
 }
@@ -211,6 +220,9 @@ impl fmt::Display for Reason {
             Self::NoRoute => {
                 f.write_str("network unreachable: this host, or a router on the way, has no route")
             }
+            Self::NoArpReply => f.write_str("host unreachable: no reply to ARP or neighbor discovery"),
+            Self::NoFrames(why) => write!(f, "the VIP cannot be probed: {why}"),
+            Self::ExpiredCertificate => f.write_str("the certificate has expired"),
             Self::Reset => f.write_str("connection reset"),
             Self::Source => {
                 f.write_str("the check's source address is not on this host, or has no free port")

@@ -11,7 +11,7 @@ use anyhow::anyhow;
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
 use lvs_core::conf::model::{Check, CheckKind, RealServer, VirtualServer};
-use lvs_core::desired::starts_down;
+use lvs_core::desired::{self, starts_down};
 use lvs_core::sys::socket::tcp::{Dial, Source};
 use smallvec::SmallVec;
 
@@ -23,7 +23,9 @@ use crate::checks::http::tls::{self, Tls};
 use crate::checks::schedule::Schedule;
 use crate::checks::smtp::SmtpCheck;
 use crate::checks::{MiscCheck, Task};
+use crate::config::implicit_checks::ImplicitChecks;
 use crate::config::options::Options;
+use crate::config::timing::{RETRY_DELAY, Timing};
 use crate::config::via_vip::{expand_via_vip, probed_services};
 
 /// Identifies a real server by its indexes in the configuration.
@@ -58,12 +60,15 @@ pub(crate) struct ConfiguredCheck {
 
 /// Returns the distinct checks of a configuration, in configuration order.
 pub(crate) fn configured_checks(config: &Config, options: &Options) -> Vec<ConfiguredCheck> {
-    let mut schedules: HashMap<Schedule, Arc<Schedule>> = HashMap::new();
-    let mut last: Option<Arc<Schedule>> = None;
     let probed = probed_services(config, options);
     let tls = tls::settings(config);
+    let keys = options.timings.as_ref().map(|_| desired::keys(config)).unwrap_or_default();
+    let services = config.virtual_servers.iter().zip(&keys);
+    let implicit: Vec<_> = services.filter_map(|(vs, keys)| ImplicitChecks::of(vs, keys, options)).collect();
     let mut all = CheckSet::default();
+
     for (id, vs, server) in servers(config) {
+        let implicit = implicit.get(id.vs as usize);
         for (at, check) in server.checks.iter().enumerate() {
             let Ok(mut task) = task(config, check, options, &tls) else { continue };
             if let Task::Misc(misc) = &mut task {
@@ -74,15 +79,23 @@ pub(crate) fn configured_checks(config: &Config, options: &Options) -> Vec<Confi
             let is_bfd = matches!(check.kind, CheckKind::Bfd(_));
             let is_written = *check.alpha || *vs.alpha && vs.alpha.is_written();
             let alpha = if is_bfd { is_written } else { starts_down(vs, server) };
-            let schedule = schedule(check, options);
-            // Most checks have the same schedule as the previous one, and comparing is faster than hashing.
-            last.take_if(|last| **last != schedule);
-            let shared = || Arc::clone(schedules.entry(schedule).or_insert_with(|| Arc::new(schedule)));
-            let schedule = last.get_or_insert_with(shared);
+
             for task in expand_via_vip(task, check, server, probed.get(id.vs as usize), options) {
-                let schedule = Arc::clone(schedule);
+                let schedule = match (&task, implicit) {
+                    (Task::Vip(_), Some(ImplicitChecks { timing, .. })) => {
+                        implicit_schedule(*timing, timing.frequent_interval, options)
+                    }
+                    _ => schedule(check, options),
+                };
+                let schedule = all.shared(schedule);
                 all.add(CheckKey { task: Arc::new(task), schedule, alpha, log_all_failures }, id);
             }
+        }
+
+        let Some(implicit) = implicit else { continue };
+        for (task, interval) in implicit.for_server(server) {
+            let schedule = all.shared(implicit_schedule(implicit.timing, interval, options));
+            all.add(CheckKey { task: Arc::new(task), schedule, alpha: false, log_all_failures: false }, id);
         }
     }
     all.all
@@ -103,9 +116,23 @@ struct CheckSet {
     /// Indexes into `all` by key hash. A map keyed by `CheckKey` would store every key twice.
     indexes: HashMap<u64, SmallVec<[u32; 1]>>,
     hasher: RandomState,
+    /// The distinct schedules, and the two that were used last.
+    schedules: HashMap<Schedule, Arc<Schedule>>,
+    recent: [Option<Arc<Schedule>>; 2],
 }
 
 impl CheckSet {
+    /// Returns the one allocation of a schedule.
+    fn shared(&mut self, schedule: Schedule) -> Arc<Schedule> {
+        // Most checks have a recent schedule, and comparing is faster than hashing.
+        if let Some(recent) = self.recent.iter().flatten().find(|recent| ***recent == schedule) {
+            return Arc::clone(recent);
+        }
+        let shared = Arc::clone(self.schedules.entry(schedule).or_insert_with(|| Arc::new(schedule)));
+        self.recent = [Some(Arc::clone(&shared)), self.recent[0].take()];
+        shared
+    }
+
     fn add(&mut self, key: CheckKey, id: ServerId) {
         // Equal schedules share one allocation, so the pointer identifies them.
         let hash = self.hasher.hash_one((&key.task, Arc::as_ptr(&key.schedule)));
@@ -162,8 +189,12 @@ fn task<T: Deref<Target = Tls>>(
         CheckKind::Tcp => Ok(Task::Tcp(dial(check, options))),
         CheckKind::Http(http) => Ok(Task::Http(Arc::new(HttpCheck::new(dial(check, options), http, None)))),
         CheckKind::Ssl(http) => {
-            let tls = Some(Tls::clone(tls));
-            Ok(Task::Http(Arc::new(HttpCheck::new(dial(check, options), http, tls))))
+            let https = HttpCheck::new(dial(check, options), http, Some(Tls::clone(tls)));
+            Ok(Task::Http(Arc::new(if options.timings.is_some() {
+                https.rejecting_expired()
+            } else {
+                https
+            })))
         }
         CheckKind::Udp(udp) => Ok(Task::Udp(Arc::new(UdpCheck::new(dial(check, options), udp)))),
         CheckKind::Smtp(helo) => {
@@ -205,6 +236,19 @@ fn dial(check: &Check, options: &Options) -> Dial {
 /// Clears the port of a PING_CHECK's destination, so that all services of a host share one check.
 fn ping(dial: Dial) -> Dial {
     Dial { to: Endpoint { port: 0, ..dial.to }, reset: false, ..dial }
+}
+
+fn implicit_schedule(timing: Timing, interval: Duration, options: &Options) -> Schedule {
+    Schedule {
+        interval,
+        timeout: timing.timeout,
+        retries: timing.retries,
+        retry_delay: RETRY_DELAY,
+        warmup: interval,
+        rise: options.rise,
+        hold_down: options.hold_down,
+        jitter_percent: options.jitter_percent,
+    }
 }
 
 fn schedule(check: &Check, options: &Options) -> Schedule {

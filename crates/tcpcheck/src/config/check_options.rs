@@ -1,6 +1,6 @@
 //! The options that define checks. Most are for a table file, which cannot configure checks itself.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -12,17 +12,15 @@ use lvs_core::ipvs::table::{Protocol, ServiceKey};
 use lvs_protocol::options_file::Problem;
 use lvs_protocol::tcpcheck::UnusedCheck;
 
-use super::options::{Via, seconds};
+use super::options::Via;
 use super::per_service::{Arguments, PerService, Scoped, positive_duration};
 use super::service_check::{ServiceCheck, is_host_name};
 use super::stored_checks::StoredChecks;
+use super::timing::{RETRY_DELAY, Timing, Timings};
 use crate::checks::http::mask_option;
 
-const DEFAULT_INTERVAL: Duration = Duration::from_secs(6);
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
-const DEFAULT_RETRIES: u32 = 2;
 const DEFAULT_STATUSES: &str = "200-299";
-const RETRY_DELAY: Duration = Duration::from_secs(1);
+const DNS_PORT: u16 = 53;
 
 /// The code of the warning about a check or setting for a service that does not exist.
 pub(crate) const UNUSED_OPTION: &str = "check-without-service";
@@ -43,18 +41,20 @@ pub(crate) struct CheckOptions {
     /// The HTTP statuses that pass a --check, such as 200-399,401 [default: 200-299]
     #[arg(long = "check-status", value_name = "[SERVICE=]LIST", requires = "targets", value_parser = status_list)]
     pub(super) statuses: Vec<Scoped<String>>,
-    /// With --rules: the time between two checks of a server [default: 6s]
+    /// With --rules: the time between two checks of a server [default: 1s for HTTP and the VIP, else 6s]
     #[arg(long, value_name = "[SERVICE=]TIME", value_parser = positive_duration)]
     pub(super) interval: Vec<Scoped<Duration>>,
-    /// With --rules: the timeout of each attempt [default: 3s]
+    /// With --rules: the timeout of each attempt [default: 3s; 5s with persistence]
     #[arg(long, value_name = "[SERVICE=]TIME", value_parser = positive_duration)]
     pub(super) timeout: Vec<Scoped<Duration>>,
     /// With --rules: the retries, a second apart, before a server is down [default: 2]
     #[arg(long, value_name = "[SERVICE=]N", value_parser = retries)]
     pub(super) retries: Vec<Scoped<u32>>,
     /// Check a server at its own address (rip), or also at the VIP (vip)
-    #[arg(long, value_enum, default_value_t = Via::Rip)]
-    pub via: Via,
+    ///
+    /// With --rules, the default is both, but the VIP counts only where it has responded before, or clients fail too.
+    #[arg(long, value_enum, hide_short_help = true)]
+    pub via: Option<Via>,
     /// With --rules: give a failed server weight 0 instead of removing it, so that it keeps its connections
     /// (TCP services without persistence)
     #[arg(long, hide_short_help = true)]
@@ -122,17 +122,11 @@ pub(crate) fn masked(unused: &UnusedCheck) -> UnusedCheck {
     }
 }
 
-/// When the servers of one service are checked.
-#[derive(Clone, Copy)]
-struct Timing {
-    interval: Duration,
-    timeout: Duration,
-    retries: u32,
-}
-
 impl Timing {
     fn check(self, kind: CheckKind, to: Endpoint) -> Check {
-        let (interval, timeout) = (At::assumed(self.interval), At::assumed(self.timeout));
+        let is_http = matches!(kind, CheckKind::Http(_) | CheckKind::Ssl(_));
+        let interval = At::assumed(if is_http { self.frequent_interval } else { self.quiet_interval });
+        let timeout = At::assumed(self.timeout);
         let (connect_to, mark) = (At::assumed(to), At::default());
         Check {
             place: At::default(),
@@ -146,6 +140,30 @@ impl Timing {
             log_all_failures: At::default(),
         }
     }
+}
+
+/// Gives each unchecked name server the checks that it has for TCP. Returns the services in which all servers got some.
+fn follow_tcp_checks(config: &mut Config, keys: &[ServiceKey]) -> BTreeSet<ServiceKey> {
+    let name_services =
+        keys.iter().enumerate().filter(|(_, key)| key.vip().is_some_and(|vip| vip.port == DNS_PORT));
+    let indexes: BTreeMap<_, _> = name_services.map(|(index, key)| (*key, index)).collect();
+    let mut followed = BTreeSet::new();
+    for (key, udp) in &indexes {
+        let ServiceKey::Addr { protocol: Protocol::Udp, vip } = *key else { continue };
+        let Some(tcp) = indexes.get(&ServiceKey::Addr { protocol: Protocol::Tcp, vip }) else { continue };
+        let tcp_servers = config.virtual_servers[*tcp].real_servers.iter();
+        let mut checks: BTreeMap<_, _> =
+            tcp_servers.map(|server| (*server.endpoint, server.checks.clone())).collect();
+
+        let servers = &mut config.virtual_servers[*udp].real_servers;
+        for server in servers.iter_mut().filter(|server| server.checks.is_empty()) {
+            server.checks = checks.remove(&server.endpoint).unwrap_or_default();
+        }
+        if servers.iter().all(|server| !server.checks.is_empty()) {
+            followed.insert(*key);
+        }
+    }
+    followed
 }
 
 /// A probable mistake in a valid value of `--check`.
@@ -162,9 +180,6 @@ impl CheckOptions {
         if !*is_table {
             return self.validate_for_keepalived_conf();
         }
-        if !self.defines_checks() {
-            return Ok(());
-        }
         // Each virtual server of a table has exactly one service.
         let keys = desired::keys(config).concat();
         let statuses = PerService::new(&self.statuses);
@@ -180,20 +195,27 @@ impl CheckOptions {
             findings.push(Diag::new(Severity::Warning, code, None, message));
         }
 
-        let (interval, timeout) = (PerService::new(&self.interval), PerService::new(&self.timeout));
-        let retries = PerService::new(&self.retries);
-        for ((service, targets), key) in config.virtual_servers.iter_mut().zip(targets).zip(keys) {
-            let timing = Timing {
-                interval: interval.get(&[key]).unwrap_or(DEFAULT_INTERVAL),
-                timeout: timeout.get(&[key]).unwrap_or(DEFAULT_TIMEOUT),
-                retries: retries.get(&[key]).unwrap_or(DEFAULT_RETRIES),
-            };
-            service.delay_loop.value = timing.interval;
+        let timings = self.timings();
+        for ((service, targets), key) in config.virtual_servers.iter_mut().zip(targets).zip(&keys) {
+            let timing = timings.of(service, &[*key]);
+            service.delay_loop.value = timing.quiet_interval;
             for server in &mut service.real_servers {
                 server.checks = self.checks(server, &targets, timing);
             }
         }
+        let followed = follow_tcp_checks(config, &keys);
+        findings.retain(|found| {
+            found.code != "no-checker" || found.service.is_none_or(|key| !followed.contains(&key))
+        });
         Ok(())
+    }
+
+    pub(crate) fn timings(&self) -> Timings {
+        Timings {
+            interval: PerService::new(&self.interval),
+            timeout: PerService::new(&self.timeout),
+            retries: PerService::new(&self.retries),
+        }
     }
 
     /// Returns the arguments of the options that have one value for each service.
@@ -203,6 +225,20 @@ impl CheckOptions {
             .with("--interval", &self.interval)
             .with("--timeout", &self.timeout)
             .with("--retries", &self.retries)
+    }
+
+    /// Returns true if a check has a query, which may be a secret.
+    pub(crate) fn has_query(&self) -> bool {
+        self.targets.iter().any(|target| mask_option(target) != *target)
+    }
+
+    /// Returns the given options for HTTP, if no check uses that protocol.
+    pub(crate) fn unused_http_options(&self) -> Vec<&'static str> {
+        let given = [("--check-host", self.host.is_some()), ("--check-status", !self.statuses.is_empty())];
+        let is_http =
+            |text: &String| ServiceCheck::parse(text).is_ok_and(|mut check| check.http_mut().is_some());
+        let unused = given.into_iter().filter(|(_, is_given)| *is_given && !self.targets.iter().any(is_http));
+        unused.map(|(option, _)| option).collect()
     }
 
     fn defines_checks(&self) -> bool {
@@ -264,19 +300,15 @@ impl CheckOptions {
         warnings
     }
 
-    /// Returns these options as [`Options::compared`](super::options::Options::compared) does, which also covers `--via`.
+    /// Returns these options as [`Options::compared`](super::options::Options::compared) does.
     pub(crate) fn compared(&self) -> Vec<String> {
-        let Self { targets, host, statuses, interval, timeout, retries, via: _, quiescent: _ } = self;
+        let Self { targets, host, statuses, via, interval: _, timeout: _, retries: _, quiescent: _ } = self;
         let mut statuses = PerService::new(statuses);
         statuses.general.take_if(|list| normalize_statuses(list) == DEFAULT_STATUSES);
 
-        let mut words = [
-            PerService::new(interval).or(DEFAULT_INTERVAL).compared("--interval", seconds),
-            PerService::new(timeout).or(DEFAULT_TIMEOUT).compared("--timeout", seconds),
-            PerService::new(retries).or(DEFAULT_RETRIES).compared("--retries", u32::to_string),
-            statuses.compared("--check-status", |list| normalize_statuses(list)),
-        ]
-        .concat();
+        let mut words = self.timings().compared();
+        words.extend(statuses.compared("--check-status", |list| normalize_statuses(list)));
+        words.push(if *via == Some(Via::Rip) { "--via=rip" } else { "--via=vip" }.to_owned());
         words.extend(host.iter().map(|host| format!("--check-host={}", host.to_ascii_lowercase())));
         for text in targets {
             let check = ServiceCheck::parse(text).map_or(text.clone(), |check| check.normalized());
@@ -320,8 +352,8 @@ impl CheckOptions {
     fn checks(&self, server: &RealServer, targets: &[ServiceCheck], timing: Timing) -> Vec<Check> {
         let mut checks = Vec::with_capacity(1);
         // A ping or a datagram does not test a TCP port, and only the TCP check can test the VIP.
-        let needs_tcp =
-            self.via == Via::Vip || targets.iter().all(|target| target.protocol() != Some(Protocol::Tcp));
+        let needs_tcp = self.via == Some(Via::Vip)
+            || targets.iter().all(|target| target.protocol() != Some(Protocol::Tcp));
         if needs_tcp && !server.checks.is_empty() {
             checks.push(timing.check(CheckKind::Tcp, *server.endpoint));
         }
@@ -366,7 +398,7 @@ mod tests {
         let options = options(flags)?;
         let mut parsed = TableFile::parse("rules", rules, &NoNames).into_config("rules");
         options.apply(&mut parsed)?;
-        Ok((parsed, options.via))
+        Ok((parsed, options.via.unwrap_or_default()))
     }
 
     #[test]

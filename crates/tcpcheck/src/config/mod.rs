@@ -4,6 +4,7 @@
 
 pub(crate) mod build_checks;
 pub(crate) mod check_options;
+mod implicit_checks;
 mod load;
 pub(crate) mod options;
 pub(crate) mod per_service;
@@ -14,6 +15,8 @@ pub(crate) mod setup_warnings;
 mod stored_checks;
 mod table_entry;
 pub(crate) mod target_syntax;
+pub(crate) mod timing;
+pub(crate) mod unused_options;
 pub(crate) mod via_vip;
 pub(crate) mod zero_weight;
 

@@ -9,6 +9,7 @@ use lvs_core::ipvs::table::ServiceKey;
 
 use crate::checks::hold_down::HoldDown;
 use crate::config::per_service::PerService;
+use crate::config::timing::Timings;
 use crate::config::zero_weight::{Cause, StickyClients};
 
 /// The `--reset-after` of `--rules`. It outlasts a restart of an application, or of a switch.
@@ -47,6 +48,8 @@ pub(crate) struct Options {
     pub via: Via,
     /// True if a `--via vip` probe that works for no server of a service is ignored.
     pub may_ignore_probes: bool,
+    /// With `--rules`: the timing of the checks that no option names.
+    pub timings: Option<Timings>,
     /// The addresses of this host. Where one is a real server, `--via vip` also accepts the servers' own addresses.
     pub own_addresses: BTreeSet<IpAddr>,
     /// The name under which the daemon runs.
@@ -116,7 +119,8 @@ impl Options {
             quiescent,
             ref reset_after,
             ref suspect_after,
-            via,
+            via: _,
+            timings: _,
             jitter_percent: _,
             keeps_last_server: _,
             is_editable: _,
@@ -126,8 +130,7 @@ impl Options {
             own_addresses: _,
             compatibility: _,
         } = *self;
-        let via = if via == Via::Vip { "vip" } else { "rip" };
-        let mut words = vec![format!("--rise={rise}"), format!("--via={via}")];
+        let mut words = vec![format!("--rise={rise}")];
         if let Some(HoldDown { base, max }) = hold_down {
             words.extend([duration_option("--hold-down", base), duration_option("--hold-down-max", max)]);
         }
@@ -161,6 +164,9 @@ pub(crate) enum Via {
     Rip,
     /// The VIP, through the real server's MAC address (TCP_CHECK with DR)
     Vip,
+    /// The default with `--rules`: both addresses, but the VIP counts only where it is known to respond to this host.
+    #[value(skip)]
+    Auto,
 }
 
 /// The state of `--fail-open`.
@@ -200,6 +206,7 @@ impl Default for Options {
             reset: false,
             via: Via::Rip,
             may_ignore_probes: false,
+            timings: None,
             own_addresses: BTreeSet::new(),
             compatibility: Compatibility::default(),
         }

@@ -1,19 +1,12 @@
 //! Warnings about a setup that is valid, but cannot do what the admin expects.
 
-use std::collections::BTreeSet;
-use std::net::IpAddr;
-use std::time::Duration;
-
 use lvs_core::compatibility::Compatibility;
-use lvs_core::conf::model::{Check, CheckKind, RealServer, Target, VirtualServer};
+use lvs_core::conf::model::{Check, CheckKind, RealServer, VirtualServer};
 use lvs_core::conf::{Config, Parsed};
-use lvs_core::ipvs::table::Forward;
 use lvs_core::text::pluralize;
 
 use super::service_names::name;
 
-/// How long the kernel waits for an ARP or neighbor reply before it reports a host as unreachable.
-const NEIGHBOR_TIMEOUT: Duration = Duration::from_secs(3);
 /// The schedulers to which all weights above 0 are the same.
 const UNWEIGHTED_SCHEDULERS: [&str; 3] = ["rr", "lc", "dh"];
 
@@ -25,26 +18,6 @@ pub(crate) fn no_service(parsed: &Parsed, path: &str) -> Option<String> {
     (may_be_table && config.virtual_servers.is_empty()).then(|| {
         format!("{path} has no service, so nothing is checked; if it is a saved table, the save has failed or the table was empty")
     })
-}
-
-/// Warns about the services of a saved table whose checks all pass while a server has no power.
-pub(crate) fn silent_udp_checks(config: &Config) -> Option<String> {
-    let misses_dead_host = |check: &Check| {
-        matches!(&check.kind, CheckKind::Udp(udp) if udp.reply.is_none())
-            && *check.probe.timeout <= NEIGHBOR_TIMEOUT
-    };
-    let is_affected =
-        |server: &RealServer| !server.checks.is_empty() && server.checks.iter().all(misses_dead_host);
-    let (first, names) = services(config, |service| service.real_servers.iter().any(is_affected))?;
-    let service = match &*first.target {
-        Target::Addr(vip) => vip.to_string(),
-        Target::Mark(mark) => format!("fwmark:{mark}"),
-        Target::Group(_) => return None,
-    };
-    Some(format!(
-        "{names}: a udp:// check passes without a reply, and its timeout is too short to notice a dead host; \
-         add --check {service}=ping://"
-    ))
 }
 
 /// Warns about the services on which `--slow-start` has no effect.
@@ -80,29 +53,18 @@ fn can_ramp(server: &RealServer) -> bool {
     *server.weight > 1 || server.checks.iter().any(sets_weight)
 }
 
-/// Warns if this host, which has `addresses` and forwards even as a backup, is one of several real servers in a saved table.
-/// Firewall marks are left out, because their rules can exclude the packets from another director.
-pub(crate) fn forwarding_loop(config: &Config, addresses: &BTreeSet<IpAddr>) -> Option<String> {
-    let is_own = |server: &RealServer| addresses.contains(&server.endpoint.addr);
-    let (_, names) = services(config, |service| {
-        let servers = &service.real_servers;
-        matches!(*service.target, Target::Addr(_))
-            && servers.iter().any(|server| is_own(server) && *server.forward != Forward::Masq)
-            && !servers.iter().all(is_own)
-    })?;
-    Some(format!(
-        "{names}: this director is also a real server, and if the other director is one too, connections loop between them; \
-         on both, set net.ipv4.vs.backup_only=1, keep it with 'rs-prep persist --format sysctl.d --write', \
-         and give vrrpd --sync-connections"
-    ))
-}
-
 /// Returns the first affected service, and a short description of all of them.
 fn services(
     config: &Config,
     is_affected: impl Fn(&VirtualServer) -> bool,
 ) -> Option<(&VirtualServer, String)> {
-    let mut affected = config.virtual_servers.iter().filter(|service| is_affected(service));
+    describe(config.virtual_servers.iter().filter(|service| is_affected(service)))
+}
+
+/// Returns the first of some services, and a short description of all of them.
+pub(super) fn describe<'a>(
+    mut affected: impl Iterator<Item = &'a VirtualServer>,
+) -> Option<(&'a VirtualServer, String)> {
     let first = affected.next()?;
     let names = match affected.count() {
         0 => name(first),

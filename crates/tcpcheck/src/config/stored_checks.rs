@@ -32,7 +32,8 @@ pub(super) struct StoredChecks {
     retries: Option<u32>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     service_retries: Vec<String>,
-    via: Via,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    via: Option<Via>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     quiescent: bool,
 }

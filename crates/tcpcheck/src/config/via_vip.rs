@@ -7,15 +7,22 @@ use lvs_core::addr::{Endpoint, Family};
 use lvs_core::conf::Config;
 use lvs_core::conf::model::{Check, CheckKind, RealServer};
 use lvs_core::desired;
-use lvs_core::ipvs::table::{Forward, ServiceKey};
+use lvs_core::ipvs::table::{Forward, ServiceKey, Tunnel};
 use lvs_core::runtime::config::addresses;
 
+use crate::checks::via_vip::is_permitted;
 use crate::checks::{Task, VipCheck};
 use crate::config::build_checks::servers;
 use crate::config::options::{Options, Via};
 use crate::config::service_names::name;
 
-/// Reads the addresses for [`Options::own_addresses`]. They matter only with `--via vip` and `--rules`.
+/// Returns which addresses this process checks. Without the right to send frames, those are only the servers' own.
+pub(crate) fn effective(given: Option<Via>, has_rules: bool) -> Via {
+    let via = given.unwrap_or(if has_rules { Via::Auto } else { Via::Rip });
+    if via == Via::Rip || is_permitted() { via } else { Via::Rip }
+}
+
+/// Reads the addresses for [`Options::own_addresses`]. They matter only for the probes of `--rules`.
 pub(crate) fn own_addresses(via: Via, has_rules: bool) -> BTreeSet<IpAddr> {
     if via == Via::Rip || !has_rules {
         return BTreeSet::new();
@@ -37,7 +44,7 @@ fn is_this_host(server: &RealServer, options: &Options) -> bool {
 
 /// Returns an entry for each virtual server, or an empty list without `--via vip`.
 pub(super) fn probed_services(config: &Config, options: &Options) -> Vec<ProbedService> {
-    if options.via == Via::Rip {
+    if options.via != Via::Vip {
         return Vec::new();
     }
     let mut all = Vec::new();
@@ -79,7 +86,9 @@ pub(super) fn expand_via_vip(
     for vip in &service.vips {
         if is_reachable_via(vip, server) {
             let vip = probe_target(*vip, check, dial.to.port);
-            tasks.push(Task::Vip(Box::new(VipCheck { vip, dial: dial.clone(), may_be_director })));
+            let probe =
+                VipCheck { vip, dial: dial.clone(), may_be_director, is_tunneled: false, needs_proof: false };
+            tasks.push(Task::Vip(Box::new(probe)));
         }
     }
     let needs_standby =
@@ -138,6 +147,10 @@ pub(crate) fn fallback_warnings(config: &Config, options: &Options) -> Vec<Strin
     let services = probed_services(config, options);
     let mut reasons = BTreeSet::new();
     for (id, vs, server) in servers(config).filter(|_| options.via == Via::Vip) {
+        // With `--rules`, a tunnel has an implicit probe.
+        if options.timings.is_some() && *server.forward == Forward::Tunnel(Tunnel::Ipip) {
+            continue;
+        }
         // Beside a TCP_CHECK, the other checks do not decide whether the VIP is tested.
         let has_tcp = server.checks.iter().any(|check| check.kind == CheckKind::Tcp);
         for check in server.checks.iter().filter(|check| !has_tcp || check.kind == CheckKind::Tcp) {

@@ -31,7 +31,7 @@ pub(crate) fn roll_state(monitor: &Monitor, selected: Drained) -> Result<RollSta
         if monitor.server(id).counts_as_up() && !is_spare {
             state.needed_by = Some(name(vs));
         }
-        if monitor.checks_of(id).all(|check| check.key.task.only_connects()) {
+        if monitor.checks_of(id).all(|check| check.key.task.only_connects() || check.key.task.needs_proof()) {
             let checks = if monitor.checks_of(id).next().is_some() { "only a TCP check" } else { "no check" };
             state.weak_checks = Some(format!("{} has {checks}", *server.endpoint));
         }

@@ -59,8 +59,11 @@ pub(crate) fn describe(config: &Config, drains: &DrainList) -> Vec<Service> {
     services
 }
 
-/// Adds a check to each of its servers.
+/// Adds a check to each of its servers, unless one result of it predicts nothing.
 pub(crate) fn add_check(services: &mut [Service], key: &CheckKey, servers: &[ServerId], health: &Health) {
+    if key.task.needs_proof() {
+        return;
+    }
     let only_connects = matches!(*key.task, Task::Tcp(_) | Task::Vip(_));
     let check =
         Check { what: key.task.to_string(), digest: digest(key), only_connects, health: health.clone() };

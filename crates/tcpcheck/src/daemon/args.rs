@@ -7,21 +7,20 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args, ValueHint};
 use lvs_core::compatibility::Compatibility;
-use lvs_core::conf::{Diag, Parsed, Severity};
+use lvs_core::conf::{Config, Diag, Parsed, Severity};
 use lvs_core::desired;
 use lvs_core::ipvs::table::{ServiceFlags, ServiceKey};
 use lvs_core::runtime::cli::{BraceTolerance, ConfigId};
-use lvs_core::runtime::config::{DEFAULT_PATH, addresses};
+use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::runtime::daemon::metrics_server;
 use lvs_core::time::parse_duration;
 use lvs_protocol::tcpcheck::UnusedCheck;
 
 use crate::checks::hold_down::HoldDown;
 use crate::config::check_options::{CheckOptions, UNUSED_OPTION};
-use crate::config::options::{Close, DEFAULT_RESET_AFTER, FailOpen, Options};
+use crate::config::options::{Close, DEFAULT_RESET_AFTER, FailOpen, Options, Via};
 use crate::config::per_service::{self, Arguments, Conflict, PerService, Scoped};
-use crate::config::{self, setup_warnings, via_vip};
-use crate::kernel::backup_only::is_backup_only;
+use crate::config::{self, setup_warnings, unused_options, via_vip};
 use crate::notify::events_output::Events;
 use crate::rules;
 
@@ -275,17 +274,36 @@ impl WatchArgs {
     pub(crate) fn warnings(&self, parsed: &Parsed) -> Vec<String> {
         let mut lines = Vec::from_iter(config::kubernetes_warning(parsed));
         lines.extend(setup_warnings::no_service(parsed, &self.config));
-        if self.slow_start.is_some_and(|time| !time.is_zero()) {
-            lines.extend(setup_warnings::ineffective_slow_start(&parsed.config));
-        }
-        if parsed.is_table {
-            lines.extend(setup_warnings::silent_udp_checks(&parsed.config));
-            // With either option, no director is a backup.
-            if !self.by_vip && self.announce.is_none() && !is_backup_only() {
-                lines.extend(setup_warnings::forwarding_loop(&parsed.config, &addresses()));
-            }
+        lines.extend(self.ineffective_options(&parsed.config).into_iter().map(|(_, line)| line));
+        if self.checks.via == Some(Via::Vip) && self.options().via == Via::Rip {
+            lines.push(
+                "--via vip has no effect without CAP_NET_RAW, so the servers' own addresses are checked"
+                    .to_owned(),
+            );
         }
         lines
+    }
+
+    /// Returns each option that can have no effect on some service, with a warning. `config` has its checks.
+    pub(crate) fn ineffective_options(&self, config: &Config) -> Vec<(&'static str, String)> {
+        let mut found = Vec::new();
+        if self.slow_start.is_some_and(|time| !time.is_zero()) {
+            found.extend(
+                setup_warnings::ineffective_slow_start(config).into_iter().map(|line| ("--slow-start", line)),
+            );
+        }
+        let suspect_after = unused_options::suspect_after(config, &PerService::new(&self.suspect_after));
+        found.extend(suspect_after.into_iter().map(|line| ("--suspect-after", line)));
+        if self.hold_down_max.is_some() && self.hold_down.is_none() {
+            found.push(("--hold-down-max", "--hold-down-max has no effect without --hold-down".to_owned()));
+        }
+        for option in self.checks.unused_http_options() {
+            found.push((
+                option,
+                format!("{option} has no effect, because no --check is an http:// or https:// URL"),
+            ));
+        }
+        found
     }
 
     /// Returns the settings of the running table, or `None` without `--rules`.
@@ -336,6 +354,7 @@ impl WatchArgs {
 
     /// Returns the flags that affect checks and weights.
     pub(crate) fn options(&self) -> Options {
+        let via = via_vip::effective(self.checks.via, self.rules.is_some());
         Options {
             rise: self.rise,
             hold_down: self.hold_down.map(|base| HoldDown::new(base, self.hold_down_max)),
@@ -350,9 +369,10 @@ impl WatchArgs {
             suspect_after: PerService::new(&self.suspect_after),
             is_editable: self.rules_settings().is_some_and(|settings| settings.is_editable),
             reset: self.close == Close::Rst,
-            via: self.checks.via,
+            via,
+            timings: self.rules.as_ref().map(|_| self.checks.timings()),
             may_ignore_probes: self.rules.is_some(),
-            own_addresses: via_vip::own_addresses(self.checks.via, self.rules.is_some()),
+            own_addresses: via_vip::own_addresses(via, self.rules.is_some()),
             compatibility: self.compatibility(),
         }
     }

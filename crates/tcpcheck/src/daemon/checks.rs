@@ -3,9 +3,13 @@
 mod patient_checks;
 
 use std::io;
+use std::net::IpAddr;
 use std::sync::Arc;
 
+use lvs_core::addr::Family;
 use lvs_core::rate_limit::RateLimiter;
+use lvs_core::sys::clock;
+use lvs_core::sys::rtnl::Rtnl;
 use lvs_core::sys::socket::tcp::{self, Source};
 use lvs_core::text::pluralize;
 use lvs_core::time::Time;
@@ -13,9 +17,11 @@ use lvs_core::time::Time;
 use self::patient_checks::PatientChecks;
 use super::args::WatchArgs;
 use crate::allowed_scripts::Programs;
+use crate::checks::Task;
 use crate::checks::outcome::{Outcome, Reason};
 use crate::config::via_vip::all_vips;
 use crate::engine::{Engine, Finished};
+use crate::monitor::check::excused_failures::Excuses;
 use crate::monitor::check::provisional_checks::ProvenCommands;
 use crate::monitor::effects::OutcomeEffects;
 use crate::monitor::{EngineCommand, Monitor, NextConfig};
@@ -30,6 +36,7 @@ pub(super) struct Checks {
     patient: PatientChecks,
     programs: Arc<Programs>,
     proven: ProvenCommands,
+    excuses: Excuses,
     /// The random seed that spreads the first attempts.
     seed: u64,
     /// These limit the log lines about a shortage of descriptors, checks that could not run, and excused failures.
@@ -52,6 +59,7 @@ impl Checks {
             patient: PatientChecks::default(),
             programs: Arc::default(),
             proven: ProvenCommands::default(),
+            excuses: Excuses::new(clock::now()),
             seed,
             shortage_log: RateLimiter::default(),
             inconclusive_log: RateLimiter::default(),
@@ -127,6 +135,8 @@ impl Checks {
         }
         ended.outcome =
             self.proven.excuse_broken_command(monitor, ended.check, ended.outcome, &self.programs);
+        ended.outcome =
+            self.excuses.apply(monitor, (ended.check, ended.outcome), has_neighbor_entry, ended.at);
         self.log(&ended, monitor);
 
         let OutcomeEffects { next_attempt, standby_starts, probe_warnings } =
@@ -154,7 +164,9 @@ impl Checks {
                     log::warn!("{line}");
                 }
             }
-            (Outcome::Pass { .. }, Some(why)) if self.excused_log.pass(ended.at).is_some() => {
+            (Outcome::Pass { .. }, Some(why))
+                if matches!(*check.key.task, Task::Misc(_)) && self.excused_log.pass(ended.at).is_some() =>
+            {
                 log::warn!("MISC_CHECK: {why}; {}", why.excuse());
             }
             _ => {}
@@ -167,6 +179,11 @@ fn configure_engine(engine: &mut Engine, monitor: &Monitor, args: &WatchArgs) {
     engine.set_vips(all_vips(monitor.config()));
     engine.set_files(&monitor.checks.files(), args.compatibility());
     engine.set_bfd_sessions(&monitor.checks.bfd_sessions());
+}
+
+fn has_neighbor_entry(host: IpAddr) -> bool {
+    let neighbors = Rtnl::open().ok().and_then(|mut rtnl| rtnl.neighbours(Family::of(host)).ok());
+    neighbors.is_some_and(|all| all.iter().any(|neighbor| neighbor.addr == host))
 }
 
 /// Makes a failure inconclusive if this host cannot use the check's source address, interface or mark. A backup lacks a

@@ -38,8 +38,6 @@ use super::scale_out::announcement;
 use super::source::Source;
 use super::{Daemon, dry_run};
 use crate::allowed_scripts::Programs;
-use crate::checks::via_vip;
-use crate::config::options::Via;
 use crate::config::{notices, reserve_services_for_bad_rules, run_file};
 use crate::drain::drain_file::DrainFile;
 use crate::error::UsageError;
@@ -154,10 +152,6 @@ fn watch(
     drains: Option<DrainFile>,
     rules: Option<Rules>,
 ) -> anyhow::Result<u8> {
-    if args.checks.via == Via::Vip {
-        via_vip::permitted()?;
-    }
-
     let missing = left_out(&config);
     print_warnings(&notices(&config, &args.options()));
     events::init_process(args.compatibility(), "tcpcheck", log::LevelFilter::Info)

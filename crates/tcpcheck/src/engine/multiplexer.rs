@@ -23,7 +23,7 @@ use crate::checks::misc::Commands;
 use crate::checks::outcome::{Outcome, Progress, Reason};
 use crate::checks::ping::{Ping, Pings};
 use crate::checks::tcp_attempt::Attempt;
-use crate::checks::via_vip::{self, FrameProbes};
+use crate::checks::via_vip::{self, FrameProbes, HostQuery};
 use crate::engine::concurrency_limit::DescriptorBudget;
 use crate::engine::timer_heap::Timers;
 use crate::engine::wait_clock::WaitClock;
@@ -103,6 +103,7 @@ pub(super) enum Running {
     Connection(Attempt),
     /// A `--via vip` attempt, identified by its source port.
     Frame(u16),
+    Host(HostQuery),
     Ping(Ping),
     DatagramRequest(DatagramRequest),
     /// A MISC_CHECK command, identified by its job number.
@@ -354,6 +355,7 @@ impl Engine {
             match attempt {
                 Running::Connection(_) => {}
                 Running::Frame(port) => self.frame_probes.end(port, failed),
+                Running::Host(query) => self.frame_probes.end_host_query(query, failed),
                 Running::Ping(ping) => self.pings.end(ping),
                 Running::DatagramRequest(request) => self.datagrams.end(request, failed),
                 Running::Command(number) => self.commands.terminate(number, now),
@@ -382,6 +384,13 @@ impl Engine {
                 State::InFlight(Running::Frame(port), _) => {
                     let reason = self.frame_probes.timeout_reason(*port);
                     self.report(check, Outcome::Fail(reason), now, done);
+                }
+                State::InFlight(Running::Host(query), since) if now < *since + slot.timeout => {
+                    let _ = self.frame_probes.ask_host_again(*query);
+                    self.timers.set(check, (*since + slot.timeout).min(now + via_vip::RETRANSMIT_INTERVAL));
+                }
+                State::InFlight(Running::Host(_), _) => {
+                    self.report(check, Outcome::Fail(Reason::NoArpReply), now, done)
                 }
                 State::InFlight(Running::Ping(_), _) => {
                     let outcome = Outcome::Fail(Reason::Silent(slot.timeout));

@@ -107,10 +107,11 @@ impl Engine {
                     Expected::Dns(Arc::clone(dns), id),
                 );
             }
-            Task::Ping(dial) => {
-                return Ok(match self.pings.start(check, dial, &self.poll, PINGS) {
-                    Ok(ping) => Launch::InFlight(Running::Ping(ping), None),
-                    Err(outcome) => Launch::Done(outcome),
+            Task::Ping(dial) => return Ok(self.ping(check, dial)),
+            Task::Host(dial) => {
+                return Ok(match self.frame_probes.ask_host(check, dial.to.addr, &self.poll, CHANNELS)? {
+                    Some(query) => Launch::InFlight(Running::Host(query), Some(via_vip::RETRANSMIT_INTERVAL)),
+                    None => self.ping(check, dial),
                 });
             }
             Task::Bfd(session) => return Ok(Launch::Done(bfd::outcome_for(self.bfd.state(&session.name)))),
@@ -131,6 +132,13 @@ impl Engine {
         })
     }
 
+    fn ping(&mut self, check: u32, dial: &Dial) -> Launch {
+        match self.pings.start(check, dial, &self.poll, PINGS) {
+            Ok(ping) => Launch::InFlight(Running::Ping(ping), None),
+            Err(outcome) => Launch::Done(outcome),
+        }
+    }
+
     fn send_datagram(
         &mut self,
         check: u32,
@@ -147,19 +155,14 @@ impl Engine {
         Ok(Launch::InFlight(Running::Connection(attempt), None))
     }
 
-    /// Starts a `--via vip` attempt. Returns `None` if the real server cannot be reached directly by MAC address.
+    /// Starts a `--via vip` attempt. Returns `None` if the check must connect to the server's own address instead.
     fn probe_by_frame(&mut self, check: u32, via: &VipCheck, now: Time) -> io::Result<Option<Launch>> {
-        match self.frame_probes.start(check, via, now, &self.poll, CHANNELS) {
+        Ok(match self.frame_probes.start(check, via, now, &self.poll, CHANNELS)? {
             Ok(port) => {
-                let delay = via_vip::first_retransmission(via);
-                Ok(port.map(|port| Launch::InFlight(Running::Frame(port), Some(delay))))
+                Some(Launch::InFlight(Running::Frame(port), Some(via_vip::first_retransmission(via))))
             }
-            // This process lost CAP_NET_RAW, which is not a failure of the server.
-            Err(e) if e.kind() == io::ErrorKind::PermissionDenied => {
-                Ok(Some(Launch::Done(Outcome::Unknown(Reason::Answer(format!("--via vip: {e}"))))))
-            }
-            Err(e) => Err(e),
-        }
+            Err(why) => via.needs_proof.then_some(Launch::Done(Outcome::Fail(Reason::NoFrames(why)))),
+        })
     }
 
     /// Finishes the attempts that have already connected, and registers the rest with epoll.

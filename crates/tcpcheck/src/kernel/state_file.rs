@@ -42,6 +42,8 @@ struct Saved {
     kept: Vec<(ServiceKey, Endpoint)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     blocked_probes: Vec<(ServiceKey, Endpoint)>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    failed_probes: Vec<(ServiceKey, Endpoint)>,
 }
 
 /// What a daemon with `--announce` has set up outside the table. The next daemon cleans it up after a crash.
@@ -100,6 +102,7 @@ pub(crate) fn load(path: &Path) -> anyhow::Result<DaemonState> {
         service_edits: saved.edited_services,
         kept: saved.kept.into_iter().collect(),
         blocked_probes: saved.blocked_probes.into_iter().collect(),
+        failed_probes: saved.failed_probes.into_iter().collect(),
         ..SavedState::default()
     };
     Ok(DaemonState { saved_state, config: saved.config, checks: saved.checks })
@@ -121,10 +124,19 @@ fn forgotten(path: &Path, why: &str) -> anyhow::Error {
     )
 }
 
-/// Replaces the state file atomically.
+/// Replaces the state file atomically. Only its owner can read one that may contain a token.
 pub(crate) fn save(path: &Path, state: DaemonState, host_changes: HostChanges) -> io::Result<()> {
-    let SavedState { owned, drains, edits, service_edits, kept, blocked_probes, was_quiescent, .. } =
-        state.saved_state;
+    let SavedState {
+        owned,
+        drains,
+        edits,
+        service_edits,
+        kept,
+        blocked_probes,
+        failed_probes,
+        was_quiescent,
+        ..
+    } = state.saved_state;
     let saved = Saved {
         owned: owned.into_iter().collect(),
         drains: SavedDrains::from(&drains),
@@ -135,12 +147,15 @@ pub(crate) fn save(path: &Path, state: DaemonState, host_changes: HostChanges) -
         edited_services: service_edits,
         kept: kept.into_iter().collect(),
         blocked_probes: blocked_probes.into_iter().collect(),
+        failed_probes: failed_probes.into_iter().collect(),
         by_hand: edits
             .into_iter()
             .map(|(op, weight_in_file)| SavedChange { rule: op.to_string(), weight_in_file })
             .collect(),
     };
-    file::replace_run_file(path, &serde_json::to_vec(&saved)?)
+    let replace =
+        if saved.checks.has_query() { file::replace_private_run_file } else { file::replace_run_file };
+    replace(path, &serde_json::to_vec(&saved)?)
 }
 
 #[cfg(test)]

@@ -64,9 +64,15 @@ impl Monitor {
 
     /// Takes over the options that a reload can change. The reload that follows applies them to all services.
     pub(crate) fn set_options(&mut self, options: Options) {
-        let Options { reset_after, has_default_reset, suspect_after, fail_open, .. } = options;
-        self.options =
-            Options { reset_after, has_default_reset, suspect_after, fail_open, ..self.options.clone() };
+        let Options { reset_after, has_default_reset, suspect_after, fail_open, timings, .. } = options;
+        self.options = Options {
+            reset_after,
+            has_default_reset,
+            suspect_after,
+            fail_open,
+            timings,
+            ..self.options.clone()
+        };
     }
 
     /// Returns when [`Self::advance_slow_starts`] should run next.

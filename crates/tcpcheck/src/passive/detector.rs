@@ -26,6 +26,7 @@ use crate::passive::fast_probe::{
     Stage, Step,
 };
 use crate::passive::half_open;
+use crate::passive::missing_vip::{self, MissingVips};
 use crate::passive::sampling_rate::SamplingRate;
 use crate::passive::stall_detection::Stall;
 use crate::passive::witness::{self, MAX_WITNESSES};
@@ -53,6 +54,7 @@ pub(crate) struct Detector {
     /// False until the first sample of this configuration is complete.
     has_baseline: bool,
     budget: Budget,
+    missing_vips: MissingVips,
     /// The running series of fast probes. The engine runs the one at index N under check number `check_count() + N`.
     series: Vec<Option<Series>>,
     /// The witnesses that are being probed. Each series has [`MAX_WITNESSES`] consecutive numbers, and witness N runs under
@@ -83,6 +85,8 @@ struct Sample {
     next: usize,
     connections: u64,
     stalled: Vec<ServerId>,
+    /// The servers that may lack the VIP, although their probe does not count.
+    unproven: Vec<ServerId>,
 }
 
 impl Detector {
@@ -95,6 +99,7 @@ impl Detector {
             last_traffic: HashMap::new(),
             has_baseline: false,
             budget: Budget::default(),
+            missing_vips: MissingVips::default(),
             series: Vec::new(),
             pending_witnesses: HashSet::new(),
             is_active_active,
@@ -243,18 +248,20 @@ impl Detector {
             engine.stop(engine_number(monitor, MAX_SERIES + witness));
         }
         self.stalls.clear();
+        self.missing_vips = MissingVips::default();
         self.last_traffic.clear();
         (self.sample, self.has_baseline) = (None, false);
     }
 
     /// Works on the current sample for one time slice.
-    fn sample(&mut self, monitor: &Monitor) {
+    fn sample(&mut self, monitor: &mut Monitor) {
         let start = clock::now();
         let mut pending = self.sample.take().or_else(|| self.begin_sample(monitor, start));
         while let Some(mut sample) = pending.take() {
             if !self.advance(&mut sample, monitor, start) {
                 self.has_baseline = true;
                 self.probe_stalled(&sample, monitor, start);
+                self.prove_probes(&sample, monitor, start);
             } else if clock::now() < start + TIME_SLICE {
                 pending = Some(sample);
             } else {
@@ -276,6 +283,7 @@ impl Detector {
             next: 0,
             connections: 0,
             stalled: Vec::new(),
+            unproven: Vec::new(),
         })
     }
 
@@ -292,6 +300,9 @@ impl Detector {
             for (rs, seen) in (0..).zip(servers) {
                 let id = ServerId { vs, rs };
                 sample.connections += u64::from(seen.active) + u64::from(seen.inactive);
+                if missing_vip::may_be_stalled(*seen) && monitor.awaits_proof(id) {
+                    sample.unproven.push(id);
+                }
                 if *seen == Connections::default() {
                     self.stalls.remove(&id);
                 } else if !self.has_baseline {
@@ -311,6 +322,17 @@ impl Detector {
         sample.next < sample.counts.seen.len()
     }
 
+    fn prove_probes(&mut self, sample: &Sample, monitor: &mut Monitor, now: Time) {
+        let read = || half_open::read(sample.connections);
+        for id in self.missing_vips.review(&sample.unproven, &sample.counts.seen, monitor, read, now) {
+            log::warn!(
+                "real server {}: its clients get no answer, so its probe of the VIP counts",
+                monitor.endpoint(id)
+            );
+            monitor.prove_probe(id);
+        }
+    }
+
     /// Starts a series of probes for each stalled server whose budget allows it and whose stall is confirmed.
     fn probe_stalled(&mut self, sample: &Sample, monitor: &Monitor, now: Time) {
         let (mut table, mut started) = (None, 0);
@@ -325,7 +347,7 @@ impl Detector {
             }
             let table = table.get_or_insert_with(|| half_open::read(sample.connections));
             let address = monitor.endpoint(*id).addr;
-            let half_open = table.as_ref().map(|counts| counts.get(&address).copied().unwrap_or(0));
+            let half_open = table.as_ref().map(|counts| counts.recent(address));
             if self.stalls.get_mut(id).is_some_and(|stall| stall.confirm(half_open)) {
                 started += probes.len();
                 for probe in &probes {

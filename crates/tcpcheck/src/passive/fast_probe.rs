@@ -34,7 +34,7 @@ pub(crate) fn for_check(check: &Task) -> Option<Task> {
         Task::Tcp(_) | Task::Vip(_) | Task::Ping(_) => Some(check.clone()),
         Task::Http(http) => Some(Task::Tcp(http.dial.clone())),
         Task::Smtp(smtp) => Some(Task::Tcp(smtp.dial.clone())),
-        Task::Udp(_) | Task::Dns(_) | Task::File(_) | Task::Bfd(_) | Task::Misc(_) => None,
+        Task::Udp(_) | Task::Dns(_) | Task::File(_) | Task::Bfd(_) | Task::Host(_) | Task::Misc(_) => None,
     }
 }
 

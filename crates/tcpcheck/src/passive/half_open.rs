@@ -5,6 +5,7 @@ use std::io::BufReader;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::connection;
 use lvs_core::sys::{clock, file};
 
@@ -18,34 +19,53 @@ const LINES_PER_CLOCK_READ: usize = 128;
 /// The kernel keeps a half-open connection for 60 s after its last SYN. Entries with less time left are from an earlier failure.
 const MIN_SECONDS_LEFT: u64 = 58;
 
-/// Returns the number of recent half-open connections by server address, or `None` if reading the table costs too much or fails.
+/// The half-open connections in the kernel's table.
+#[derive(Default)]
+pub(super) struct HalfOpen {
+    recent: HashMap<IpAddr, u32>,
+    all: HashMap<Endpoint, u32>,
+}
+
+impl HalfOpen {
+    /// Returns how many of a host's connections have had a SYN in the last two seconds.
+    pub(super) fn recent(&self, host: IpAddr) -> u32 {
+        self.recent.get(&host).copied().unwrap_or(0)
+    }
+
+    pub(super) fn all(&self, server: Endpoint) -> u32 {
+        self.all.get(&server).copied().unwrap_or(0)
+    }
+
+    /// Counts a line of the connection table.
+    fn add(&mut self, line: &str) {
+        let Some(entry) = line.contains("SYN_RECV").then(|| connection::parse(line)).flatten() else {
+            return;
+        };
+        *self.all.entry(entry.server).or_default() += 1;
+        *self.recent.entry(entry.server.addr).or_default() += u32::from(entry.expires >= MIN_SECONDS_LEFT);
+    }
+}
+
+/// Returns the half-open connections, or `None` if reading the table costs too much or fails.
 /// `connections` is the expected size of the table.
-pub(super) fn read(connections: u64) -> Option<HashMap<IpAddr, u32>> {
+pub(super) fn read(connections: u64) -> Option<HalfOpen> {
     if connections > MAX_CONNECTIONS {
         return None;
     }
     let deadline = clock::now() + READ_TIMEOUT;
     let mut table = BufReader::new(file::open(connection::PATH).ok()?);
-    let (mut counts, mut buffer) = (HashMap::new(), Vec::new());
+    let (mut counts, mut buffer) = (HalfOpen::default(), Vec::new());
     loop {
         for _ in 0..LINES_PER_CLOCK_READ {
             let Some(line) = connection::next_line(&mut table, &mut buffer).ok()? else {
                 return Some(counts);
             };
-            if let Some(server) = pending_at(&line) {
-                *counts.entry(server).or_default() += 1;
-            }
+            counts.add(&line);
         }
         if clock::now() > deadline {
             return None;
         }
     }
-}
-
-/// Returns the real server's address if a line of the connection table shows a recent half-open connection.
-fn pending_at(line: &str) -> Option<IpAddr> {
-    let entry = line.contains("SYN_RECV").then(|| connection::parse(line))??;
-    (entry.expires >= MIN_SECONDS_LEFT).then_some(entry.server.addr)
 }
 
 #[cfg(test)]

@@ -32,6 +32,7 @@ pub(crate) mod connection_counts;
 pub(crate) mod detector;
 pub(crate) mod fast_probe;
 mod half_open;
+mod missing_vip;
 pub(crate) mod sampling_rate;
 pub(crate) mod stall_detection;
 mod witness;

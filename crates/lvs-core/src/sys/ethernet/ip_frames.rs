@@ -52,6 +52,21 @@ pub fn direct(own: Mac, mac: Mac, protocol: u8, route: Route, payload: &[u8]) ->
     }
 }
 
+/// Returns the frame of a segment on `path`, with its packet encapsulated in one to `server`, as IPVS does for IPIP.
+pub fn tunneled(frame: &[u8], path: &Path, server: IpAddr) -> Vec<u8> {
+    let protocol = if server.is_ipv4() { IpNextHeaderProtocols::Ipv4 } else { IpNextHeaderProtocols::Ipv6 };
+    let outer = Route { src: path.from.addr, dst: server, ttl: HOPS, id: 0 };
+    direct(path.own, path.mac, protocol.0, outer, frame.get(ETHERNET..).unwrap_or_default())
+}
+
+/// Returns a frame with another destination MAC address.
+pub fn readdressed(mut frame: Vec<u8>, mac: Mac) -> Vec<u8> {
+    if let Some(destination) = frame.first_chunk_mut() {
+        *destination = mac.0;
+    }
+    frame
+}
+
 /// Builds a SYN that tests whether a port is open.
 pub fn syn(path: &Path, sequence: u32) -> Vec<u8> {
     segment(path, TcpFlags::SYN, sequence, HOPS)

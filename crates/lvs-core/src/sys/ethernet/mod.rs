@@ -12,7 +12,7 @@ mod vlan_filter;
 pub use arp_ndp::{
     address_probe, announcement, announcements, cache_update_request, request, router_announcement,
 };
-pub use ip_frames::{Path, direct, rst, single_hop_syn, syn};
+pub use ip_frames::{Path, direct, readdressed, rst, single_hop_syn, syn, tunneled};
 pub use parse_frame::{ParsedFrame, parse};
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ pub use directory::{create_dirs, create_run_dir, list_dir, remove, remove_dir, r
 pub(crate) use fifo_and_socket::{bind_socket, create_fifo, pin_file, pin_socket};
 pub use open::{Open, open};
 pub use read::{read, read_input, read_limited, read_state, read_to_string};
-pub use replace::{replace_contents, replace_file, replace_run_file, write_output};
+pub use replace::{replace_contents, replace_file, replace_private_run_file, replace_run_file, write_output};
 
 #[cfg(test)]
 mod tests;

@@ -47,6 +47,14 @@ pub fn replace_run_file(path: &Path, contents: &[u8]) -> io::Result<()> {
     })
 }
 
+/// Like [`replace_run_file`], for a file that only its owner may read.
+///
+/// # Errors
+/// See [`replace_file`].
+pub fn replace_private_run_file(path: &Path, contents: &[u8]) -> io::Result<()> {
+    replace(&Location::for_change(path)?, OWNER_ONLY, |file| file.write_all(contents))
+}
+
 /// Writes to an output path that the user named.
 ///
 /// A regular file is replaced atomically and gets mode 0644, less the umask. A symbolic link stays, and its target is replaced.

@@ -7,6 +7,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll, readable};
 use lvs_core::sys::socket::tcp::{self, Connecting, Dial};
 use lvs_core::sys::tls::{Negotiated, Stream};
@@ -73,6 +74,9 @@ impl Fetch {
             }
             Ok(Step::NextPage) => Progress::WatchNew(Interest::Write),
             Ok(Step::Switch) => Progress::Switch,
+            Ok(Step::Passed) if self.http.rejects_expired && self.has_expired_certificate() => {
+                Progress::Done(Outcome::Fail(Reason::ExpiredCertificate))
+            }
             Ok(Step::Passed) => Progress::Done(Outcome::pass(elapsed)),
             Ok(Step::Failed(why)) => {
                 self.connection.close();
@@ -80,6 +84,11 @@ impl Fetch {
             }
             Err(e) => Progress::Done(Outcome::from_error(&e)),
         }
+    }
+
+    fn has_expired_certificate(&self) -> bool {
+        let now = SystemTime::UNIX_EPOCH + clock::unix();
+        self.connection.certificate_validity().is_some_and(|period| *period.end() < now)
     }
 
     /// Handles [`Progress::Switch`]: watches a new search instead of the connection, or the connection again.

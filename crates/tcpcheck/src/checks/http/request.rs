@@ -19,6 +19,8 @@ pub struct HttpCheck {
     pub pages: Vec<Page>,
     /// The TLS settings of an SSL_GET.
     pub tls: Option<Tls>,
+    /// True if an attempt fails when the server's certificate has expired.
+    pub rejects_expired: bool,
 }
 
 /// A `url` block: one request and the requirements for its response.
@@ -42,7 +44,12 @@ impl HttpCheck {
     /// Builds an HTTP_GET check, or an SSL_GET check if `tls` is given. An invalid `regex` is ignored.
     pub fn new(dial: Dial, http: &Http, tls: Option<Tls>) -> Self {
         let pages = http.urls.iter().map(|url| Page::new(&dial, http, url)).collect();
-        Self { dial, pages, tls }
+        Self { dial, pages, tls, rejects_expired: false }
+    }
+
+    /// Makes a TLS check reject an expired certificate, if it names a host. It otherwise sees the server's default one.
+    pub(crate) fn rejecting_expired(self) -> Self {
+        Self { rejects_expired: self.pages.iter().all(|page| page.server_name.is_some()), ..self }
     }
 
     /// Returns the request paths with their queries masked, separated by spaces.

@@ -19,8 +19,7 @@ static ANONYMOUS: LazyLock<Tls> = LazyLock::new(|| Tls::new(None));
 
 /// TLS client settings. As in keepalived, server certificates are not verified.
 ///
-/// Real servers are checked by IP address, which certificates do not name. And if a shared certificate expires, removing
-/// all servers would only make the outage worse.
+/// Real servers are checked by IP address, which certificates do not name.
 #[derive(Clone, Debug)]
 pub struct Tls(Arc<Settings>);
 

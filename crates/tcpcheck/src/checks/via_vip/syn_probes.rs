@@ -9,20 +9,19 @@ use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use anyhow::Context;
 use lvs_core::addr::{Endpoint, Mac};
-use lvs_core::sys::ethernet::channel::{Arp, PORTS, ProbeChannel as EthernetChannel};
+use lvs_core::sys::ethernet::channel::{PORTS, ProbeChannel as EthernetChannel};
 use lvs_core::sys::ethernet::sender::FrameSender;
 use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
-use lvs_core::sys::poll::{Interest, Poll};
-use lvs_core::sys::rtnl::{RouteKind, Rtnl};
+use lvs_core::sys::poll::Poll;
 use lvs_core::time::Time;
 
 use crate::checks::VipCheck;
 use crate::checks::outcome::Reason;
 use crate::checks::via_vip::arp_waiters::ArpWaiters;
 use crate::checks::via_vip::destinations::{Destinations, is_only_forwarder};
-use crate::checks::via_vip::source_address;
+use crate::checks::via_vip::host_queries::{HostQueries, HostQuery};
+use crate::checks::via_vip::lan::{Lan, Obstacle, Route};
 use crate::checks::via_vip::vip_history::{Accepted, VipHistory};
 
 /// The retransmission interval of a SYN, equal to TCP's initial timeout.
@@ -38,16 +37,14 @@ pub(crate) fn first_retransmission(via: &VipCheck) -> Duration {
 /// All `--via vip` attempts in flight, with cached routes and MAC addresses of their servers.
 #[derive(Default)]
 pub(crate) struct FrameProbes {
-    /// The packet sockets, by interface index.
-    channels: HashMap<u32, EthernetChannel>,
+    lan: Lan,
+    hosts: HostQueries,
     /// The attempts in flight, by source port.
     probes: HashMap<u16, FrameProbe>,
     last_port: u16,
-    routes: HashMap<IpAddr, Route>,
+    /// The MAC addresses of the next hops.
     macs: HashMap<IpAddr, Mac>,
     arp_waiters: ArpWaiters,
-    /// The configured VIPs, which must not be used as source addresses.
-    vips: BTreeSet<IpAddr>,
     /// Real servers that cannot be reached directly by MAC address. Each is logged once.
     unreachable_by_frame: HashSet<IpAddr>,
     /// How the servers that may be directors have responded at their VIPs.
@@ -56,20 +53,15 @@ pub(crate) struct FrameProbes {
     accepted_own_addresses: HashSet<Endpoint>,
 }
 
-/// The interface and source address that reach a real server.
-#[derive(Clone, Copy)]
-struct Route {
-    link: u32,
-    /// The source address, or `None` if the interface has only VIPs. The check then needs `bindto`.
-    source: Option<IpAddr>,
-}
-
 /// One attempt in flight.
 #[derive(Clone, Copy)]
 struct FrameProbe {
     check: u32,
     started: Time,
     rip: IpAddr,
+    /// The server, or for a tunnel the router before it.
+    next_hop: IpAddr,
+    is_tunneled: bool,
     link: u32,
     /// The sender address of the ARP request or neighbor solicitation.
     resolver: IpAddr,
@@ -89,26 +81,22 @@ struct FrameProbe {
     one_hop: bool,
 }
 
-/// Fails with a remedy if this process may not open packet sockets.
-pub(crate) fn permitted() -> anyhow::Result<()> {
-    FrameSender::open().map(drop).context(
-        "--via vip: frames cannot be sent: run it as root, give its unit CAP_NET_RAW, or leave --via vip out",
-    )
+/// Returns true if this process may open packet sockets.
+pub(crate) fn is_permitted() -> bool {
+    FrameSender::open().is_ok()
 }
 
 impl FrameProbes {
     /// Sets the configured VIPs, which must not be used as source addresses. A real server also holds them, so it would
     /// deliver its response to itself.
     pub(crate) fn set_vips(&mut self, vips: BTreeSet<IpAddr>) {
-        self.vips = vips;
-        self.routes.clear();
+        self.lan.set_vips(vips);
     }
 
     /// Starts an attempt and returns the source port that identifies it. New sockets are registered with `token` plus their
     /// interface's index.
     ///
-    /// Returns `None` if frames cannot reach the real server because it is local, behind a router or not on Ethernet. The
-    /// caller then connects to the server's own address. Fails if no port is free, the link is down or CAP_NET_RAW is missing.
+    /// Returns an obstacle if frames cannot reach the real server. Fails if no port is free or the link is down.
     pub(crate) fn start(
         &mut self,
         check: u32,
@@ -116,16 +104,17 @@ impl FrameProbes {
         now: Time,
         poll: &Poll,
         token: u64,
-    ) -> io::Result<Option<u16>> {
-        let (rip, bound) = (via.dial.to.addr, via.dial.from_addr());
-        let known = self.routes.get(&rip).copied().filter(|route| bound.or(route.source).is_some());
-        let route = match known {
-            Some(route) => Some(route),
-            None => self.find_route(via, poll, token)?,
+    ) -> io::Result<Result<u16, Obstacle>> {
+        let rip = via.dial.to.addr;
+        let usable = self.lan.route(rip, poll, token)?.and_then(|route| match route.gateway {
+            Some(_) if !via.is_tunneled => Err(Obstacle::Router),
+            _ => Ok((route, via.dial.from_addr().or(route.source).ok_or(Obstacle::NoSource)?)),
+        });
+        let (route, source) = match usable {
+            Ok(usable) => usable,
+            Err(why) => return Ok(Err(self.note_obstacle(via, why))),
         };
-        let Some((route, source)) = route.and_then(|route| Some((route, bound.or(route.source)?))) else {
-            return Ok(None);
-        };
+        self.unreachable_by_frame.remove(&rip);
 
         let port = self.free_port()?;
         let from = Endpoint::new(source, port);
@@ -140,6 +129,8 @@ impl FrameProbes {
             check,
             started: now,
             rip,
+            next_hop: route.gateway.unwrap_or(rip),
+            is_tunneled: via.is_tunneled,
             link: route.link,
             resolver,
             from,
@@ -150,7 +141,8 @@ impl FrameProbes {
             has_stopped_listening: false,
             mac: None,
             sequence: now.as_nanos() as u32,
-            one_hop: false,
+            // A router hides which server has responded.
+            one_hop: via.is_tunneled,
         };
 
         self.probes.insert(port, probe);
@@ -158,7 +150,37 @@ impl FrameProbes {
             self.end(port, true);
             return Err(e);
         }
-        Ok(Some(port))
+        Ok(Ok(port))
+    }
+
+    /// Starts the check of a host. Returns `None` if it is not on a LAN of this host.
+    pub(crate) fn ask_host(
+        &mut self,
+        check: u32,
+        host: IpAddr,
+        poll: &Poll,
+        token: u64,
+    ) -> io::Result<Option<HostQuery>> {
+        let Ok(Route { link, source: Some(source), gateway: None }) = self.lan.route(host, poll, token)?
+        else {
+            self.lan.forget(host);
+            return Ok(None);
+        };
+        let query = HostQuery { check, host, link, source };
+        self.hosts.start(query, &self.lan).inspect_err(|_| self.lan.forget(host))?;
+        Ok(Some(query))
+    }
+
+    /// Repeats a query as a broadcast, because the host may have a new MAC address.
+    pub(crate) fn ask_host_again(&self, query: HostQuery) -> io::Result<()> {
+        query.send(&self.lan, None)
+    }
+
+    pub(crate) fn end_host_query(&mut self, query: HostQuery, failed: bool) {
+        self.hosts.end(query);
+        if failed {
+            self.lan.forget(query.host);
+        }
     }
 
     /// Returns true if the server refuses at its own address, where it used to listen. The attempt should then fail instead
@@ -178,11 +200,11 @@ impl FrameProbes {
     /// Ends an attempt. After a failure, the route and MAC address are resolved again for the next one.
     pub(crate) fn end(&mut self, port: u16, failed: bool) {
         let Some(probe) = self.probes.remove(&port) else { return };
-        self.arp_waiters.leave(probe.rip, port);
+        self.arp_waiters.leave(probe.next_hop, port);
         self.vip_history.end_attempt((probe.rip, probe.vip), port, probe.accepted, probe.started);
         if failed {
-            self.routes.remove(&probe.rip);
-            self.macs.remove(&probe.rip);
+            self.lan.forget(probe.rip);
+            self.macs.remove(&probe.next_hop);
         }
     }
 
@@ -194,16 +216,13 @@ impl FrameProbes {
 
     /// Reads the frames of an interface. Returns each check that got a response, with true if that was a reset.
     pub(crate) fn receive(&mut self, link: u32) -> Vec<(u32, bool)> {
-        let Some(Ok(received)) = self.channels.get(&link).map(EthernetChannel::receive) else {
-            // The interface is down or gone. Its socket would not work on a new one, even with the same index.
-            self.channels.remove(&link);
-            self.routes.retain(|_, route| route.link != link);
-            return Vec::new();
-        };
         let mut answered = Vec::new();
-        for received in received {
+        for received in self.lan.receive(link) {
             match received {
-                ParsedFrame::Claim { addr, mac, answer: true } => self.learn_mac(addr, mac),
+                ParsedFrame::Claim { addr, mac, answer: true } => {
+                    self.learn_mac(addr, mac);
+                    answered.extend(self.hosts.answered(addr, mac).into_iter().map(|check| (check, false)));
+                }
                 ParsedFrame::Claim { .. } => {}
                 ParsedFrame::Tcp { from, port, open: true, .. } if !self.probes.contains_key(&port) => {
                     self.vip_history.record_late_response(from, port);
@@ -226,8 +245,8 @@ impl FrameProbes {
 
         if !reset {
             // Reset the half-open connection. The response counts even if the reset cannot be sent.
-            let channel = self.channels.get(&probe.link)?;
-            let _ = channel.send(&ethernet::rst(&probe.path(channel.mac, target_mac, from), ack));
+            let channel = self.lan.channel(probe.link).ok()?;
+            let _ = probe.send(channel, target_mac, from, |path| ethernet::rst(path, ack));
         }
 
         if is_own_address && open {
@@ -281,77 +300,38 @@ impl FrameProbes {
     /// Sends the SYN, or an ARP request if the MAC address is unknown.
     fn send(&mut self, port: u16) -> io::Result<()> {
         let Some(probe) = self.probes.get_mut(&port) else { return Ok(()) };
-        let channel = self.channels.get(&probe.link).ok_or(nix::errno::Errno::ENETDOWN)?;
-        if let Some(mac) = self.macs.get(&probe.rip) {
+        let channel = self.lan.channel(probe.link)?;
+        if let Some(mac) = self.macs.get(&probe.next_hop) {
             probe.mac = Some(*mac);
             return probe.send_syns(channel, *mac);
         }
-        if !self.arp_waiters.join(probe.rip, port) {
+        if !self.arp_waiters.join(probe.next_hop, port) {
             return Ok(());
         }
-        channel.send(&ethernet::cache_update_request(channel.mac, probe.resolver, probe.rip))
+        channel.send(&ethernet::cache_update_request(channel.mac, probe.resolver, probe.next_hop))
     }
 
     fn free_port(&mut self) -> io::Result<u16> {
-        for _ in PORTS {
+        if self.probes.len() >= PORTS.len() {
+            return Err(nix::errno::Errno::EAGAIN.into());
+        }
+        loop {
             self.last_port =
                 if PORTS.contains(&(self.last_port + 1)) { self.last_port + 1 } else { *PORTS.start() };
             if !self.probes.contains_key(&self.last_port) {
                 return Ok(self.last_port);
             }
         }
-        Err(nix::errno::Errno::EAGAIN.into())
     }
 
-    /// Looks up the route to a real server and opens a packet socket on its interface. Returns `None` if frames cannot reach it.
-    fn find_route(&mut self, via: &VipCheck, poll: &Poll, token: u64) -> io::Result<Option<Route>> {
+    /// Logs once that a check connects instead. A probe that needs proof reports the obstacle in its outcome.
+    fn note_obstacle(&mut self, via: &VipCheck, why: Obstacle) -> Obstacle {
         let rip = via.dial.to.addr;
-        let mut rtnl = Rtnl::open()?;
-        let route = match rtnl.route_to(rip) {
-            Ok(Some(route)) if route.kind == RouteKind::Unicast => route,
-            // The server is local or unreachable. An ordinary connection handles both cases.
-            _ => return Ok(None),
-        };
-        let (None, Some(link)) = (route.gateway, route.link) else {
-            return Ok(self.fall_back_to_connection(rip, "it is not on a LAN of this host"));
-        };
-        if !self.open_channel(link, &mut rtnl, poll, token)? {
-            return Ok(self.fall_back_to_connection(rip, "its interface is not Ethernet"));
-        }
-        let source = match route.source.filter(|source| !self.vips.contains(source)) {
-            Some(source) => Some(source),
-            None => source_address::choose(&rtnl.addresses()?, link, rip, &self.vips),
-        };
-        if source.or(via.dial.from_addr()).is_none() {
-            let why = "the interface to it has no address but VIPs (set a source address with bindto)";
-            return Ok(self.fall_back_to_connection(rip, why));
-        }
-        let route = Route { link, source };
-        self.routes.insert(rip, route);
-        self.unreachable_by_frame.remove(&rip);
-        Ok(Some(route))
-    }
-
-    fn fall_back_to_connection(&mut self, rip: IpAddr, why: &str) -> Option<Route> {
-        if self.unreachable_by_frame.insert(rip) {
+        self.lan.forget(rip);
+        if !via.needs_proof && why != Obstacle::NoRoute && self.unreachable_by_frame.insert(rip) {
             log::warn!("--via vip: {rip}: {why}, so its own address is checked instead of the VIP");
         }
-        None
-    }
-
-    /// Opens an interface's packet socket if needed. Returns false if the interface is not Ethernet.
-    fn open_channel(&mut self, index: u32, rtnl: &mut Rtnl, poll: &Poll, token: u64) -> io::Result<bool> {
-        // If the interface disappeared after the route lookup, the next attempt repeats the lookup.
-        let link = rtnl.link_at(index).ok().flatten().ok_or(nix::errno::Errno::EAGAIN)?;
-        if let Some(channel) = self.channels.get_mut(&index) {
-            // A bond's MAC address can change. A stale one in an ARP request would poison the real servers' caches.
-            channel.mac = link.mac.unwrap_or(channel.mac);
-            return Ok(true);
-        }
-        let Some(channel) = EthernetChannel::open(&link, Arp::Replies)? else { return Ok(false) };
-        poll.add(&channel, token + u64::from(index), Interest::Read)?;
-        self.channels.insert(index, channel);
-        Ok(true)
+        why
     }
 }
 
@@ -368,16 +348,25 @@ impl FrameProbe {
         // The first response ends the attempt, and that of the VIP says more.
         if self.tries_vip {
             let syn = if self.one_hop { ethernet::single_hop_syn } else { ethernet::syn };
-            channel.send(&syn(&self.path(channel.mac, mac, self.vip), self.sequence))?;
+            self.send(channel, mac, self.vip, |path| syn(path, self.sequence))?;
         }
         if let Some(own_address) = self.own_address {
-            channel.send(&ethernet::syn(&self.path(channel.mac, mac, own_address), self.sequence))?;
+            self.send(channel, mac, own_address, |path| ethernet::syn(path, self.sequence))?;
         }
         Ok(())
     }
 
-    fn path(&self, own: Mac, mac: Mac, to: Endpoint) -> Path {
-        Path { own, mac, from: self.from, to }
+    /// Sends the segment that `build` returns.
+    fn send(
+        &self,
+        channel: &EthernetChannel,
+        mac: Mac,
+        to: Endpoint,
+        build: impl Fn(&Path) -> Vec<u8>,
+    ) -> io::Result<()> {
+        let path = Path { own: channel.mac, mac, from: self.from, to };
+        let frame = build(&path);
+        channel.send(&if self.is_tunneled { ethernet::tunneled(&frame, &path, self.rip) } else { frame })
     }
 }
 

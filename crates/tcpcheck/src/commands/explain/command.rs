@@ -2,11 +2,11 @@
 
 use std::io::{self, Write};
 use std::iter;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{bail, ensure};
 use clap::{Args, ValueHint};
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::schema::Tool;
@@ -16,22 +16,24 @@ use lvs_core::runtime::cli::{BraceTolerance, ConfigId, dynamic_candidates};
 use lvs_core::runtime::config::{DEFAULT_PATH, enter_namespace, host_name};
 use lvs_core::runtime::daemon::log::wall_clock;
 use lvs_core::sys::clock;
+use lvs_core::sys::file;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::table_file::TableFile;
 use lvs_protocol::running_table::{RunningTable, Store};
+use lvs_protocol::tcpcheck::{Client, Request, Status};
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::allowed_scripts::Programs;
+use crate::checks::Task;
 use crate::checks::outcome::{Outcome, Reason};
-use crate::checks::{Task, via_vip};
 use crate::commands::client::real_servers;
 use crate::commands::explain::advice::Setup;
 use crate::commands::explain::http_trace;
 use crate::commands::explain::report::{Report, Reporter};
 use crate::config::build_checks::{CheckKey, ConfiguredCheck, ServerId, configured_checks, servers};
 use crate::config::check_options::CheckOptions;
-use crate::config::options::{Options, Via};
+use crate::config::options::Options;
 use crate::config::service_names::name;
 use crate::config::via_vip::{all_vips, own_addresses};
 use crate::config::{self, run_file};
@@ -62,7 +64,7 @@ pub(crate) struct ExplainArgs {
 /// Runs `tcpcheck explain` and returns 0 if all checks pass. Fails if the configuration is invalid or lacks the server.
 pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
     args.id.apply();
-    let (path, options) = source(args.config.as_deref());
+    let (path, options) = source(args.config.as_deref())?;
     let Parsed { mut config, findings, compatibility, is_table, .. } =
         load(&path, &options).map_err(|why| {
             let is_guessed = args.config.is_none() && !Path::new(&path).exists();
@@ -73,9 +75,6 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
             })
         })?;
 
-    if options.via == Via::Vip {
-        via_vip::permitted()?;
-    }
     config::disable_init_files(&mut config);
     let (programs, notes) = Programs::prepare(&mut config, compatibility);
     let programs = Arc::new(programs);
@@ -93,9 +92,7 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
         bail!("{}: no virtual server of {path} has this real server", args.server);
     }
 
-    let own_addresses = own_addresses(options.via, running_table(&path).is_some());
-    let mut checks =
-        configured_checks(&config, &Options { via: options.via, own_addresses, ..Options::default() });
+    let mut checks = configured_checks(&config, &daemon_options(&path, &options));
     checks.retain(|check| check.servers.iter().any(|id| ours.contains(id)));
     let mut report =
         Report { server: args.server.to_string(), config: path, passed: true, ..Report::default() };
@@ -112,15 +109,36 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
     for check in &checks {
         let task = format!("{} {}", check.key.task, check.key.schedule);
         let mut reporter = Reporter::begin(out.as_mut(), task, services(&config, check, &ours))?;
-        report.passed &= match &*check.key.task {
+        let has_passed = match &*check.key.task {
             Task::Http(http) => http_trace::explain(http, check.key.schedule.timeout, setup, &mut reporter)?,
             _ => once(&config, &check.key, &programs, setup, &mut reporter)?,
         };
+        report.passed &= has_passed || check.key.task.needs_proof() && !is_down_in_daemon(&check.key.task);
         report.checks.push(reporter.check);
     }
 
     conclude(&report, args.server, out)?;
     Ok(u8::from(!report.passed))
+}
+
+/// Returns the options from which the daemon of `path` derives its checks.
+fn daemon_options(path: &str, checks: &CheckOptions) -> Options {
+    let has_rules = running_table(path).is_some();
+    let via = config::via_vip::effective(checks.via, has_rules);
+    let timings = has_rules.then(|| checks.timings());
+    Options { via, own_addresses: own_addresses(via, has_rules), timings, ..Options::default() }
+}
+
+/// Returns true if this check keeps a server out in the running daemon.
+fn is_down_in_daemon(task: &Task) -> bool {
+    let Ok(Some(status)) = Client::ask_first::<Status>(&Request::Status, Duration::from_secs(5)) else {
+        return false;
+    };
+    let (what, servers) = (task.to_string(), status.services.iter().flat_map(|service| &service.servers));
+    servers
+        .filter(|server| !server.up)
+        .flat_map(|server| &server.checks)
+        .any(|check| check.what == what && !check.up)
 }
 
 /// Ends the text on `out` with the hints that depend on all checks. Without `out`, prints the report as JSON.
@@ -136,11 +154,18 @@ fn conclude(report: &Report, server: Drained, out: Option<impl Write>) -> io::Re
 }
 
 /// Returns the file and the options of the current or most recent daemon, unless `given` is another file.
-fn source(given: Option<&str>) -> (String, CheckOptions) {
-    let daemon = run_file(1, ".json").ok().and_then(|path| state_file::load(&path).ok()).unwrap_or_default();
+fn source(given: Option<&str>) -> anyhow::Result<(String, CheckOptions)> {
+    let state = run_file(1, ".json").ok();
+    let is_private =
+        |path: &PathBuf| file::open(path).is_err_and(|e| e.kind() == io::ErrorKind::PermissionDenied);
+    ensure!(
+        !state.as_ref().is_some_and(is_private),
+        "a check of the daemon may have a secret, so run this as root"
+    );
+    let daemon = state.and_then(|path| state_file::load(&path).ok()).unwrap_or_default();
     let path = given.unwrap_or(if daemon.config.is_empty() { DEFAULT_PATH } else { &daemon.config });
     let is_same = state_file::full_path(path) == daemon.config;
-    (path.to_owned(), if is_same { daemon.checks } else { CheckOptions::default() })
+    Ok((path.to_owned(), if is_same { daemon.checks } else { CheckOptions::default() }))
 }
 
 /// Enters the file's network namespace and loads it as the daemon does, which with `--rules` includes the unsaved edits.

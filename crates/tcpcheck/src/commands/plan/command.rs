@@ -194,7 +194,8 @@ fn add_health(plan: &mut Plan<Service>, config: &Config, args: &WatchArgs) -> an
         results.extend(server.checks.iter().map(|check| (check.digest, check.health.clone())));
     }
     let options = args.options();
-    let checks = configured_checks(config, &options);
+    let mut checks = configured_checks(config, &options);
+    checks.retain(|check| !check.key.task.needs_proof());
     let new: Vec<_> =
         checks.iter().map(|check| &check.key).filter(|key| !results.contains_key(&digest(key))).collect();
     let tried = new_checks::run(&new, all_vips(config)).context("cannot run the new checks")?;

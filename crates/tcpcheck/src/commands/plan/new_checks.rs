@@ -9,7 +9,7 @@ use lvs_core::sys::clock;
 use lvs_protocol::plan::Health;
 
 use crate::checks::Task;
-use crate::checks::outcome::Outcome;
+use crate::checks::outcome::{Outcome, Reason};
 use crate::config::build_checks::CheckKey;
 use crate::control::services_json::failure;
 use crate::engine::Engine;
@@ -37,6 +37,8 @@ pub(super) fn run(checks: &[&CheckKey], vips: BTreeSet<IpAddr>) -> io::Result<Ve
             let number = ended.check as usize;
             let schedule = &checks[number].schedule;
             results[number] = match ended.outcome {
+                // Whether that counts depends on the other servers.
+                Outcome::Fail(reason @ Reason::ExpiredCertificate) => Health::Untested(reason.to_string()),
                 Outcome::Fail(_) if failures[number] < schedule.retries => {
                     failures[number] += 1;
                     engine.schedule(ended.check, ended.at + schedule.retry_delay);
@@ -58,6 +60,6 @@ fn why_not_run(task: &Task) -> Option<&'static str> {
         Task::File(_) => Some("only the daemon follows the file of a FILE_CHECK"),
         Task::Bfd(_) => Some("only the daemon follows the session of a BFD_CHECK"),
         Task::Tcp(_) | Task::Vip(_) | Task::Http(_) | Task::Udp(_) => None,
-        Task::Smtp(_) | Task::Dns(_) | Task::Ping(_) => None,
+        Task::Smtp(_) | Task::Dns(_) | Task::Ping(_) | Task::Host(_) => None,
     }
 }

@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use lvs_core::text::pluralize;
+use lvs_protocol::safeguards;
 use lvs_protocol::tcpcheck::{Server, SilentVip, Status};
 
 /// Formats the status with one line per server. Scripts rely on the positions of the columns.
@@ -22,7 +23,7 @@ pub(crate) fn render(status: &Status) -> String {
 }
 
 /// Returns a remark for each unreachable VIP, service that fails open, disabled or unused check and failed notify script, and
-/// for unsaved changes.
+/// for unsaved changes and the safeguards.
 pub(super) fn remarks(status: &Status) -> String {
     let mut out = silent_vips(status);
     for service in status.services.iter().filter(|service| service.vip_unreachable) {
@@ -38,6 +39,15 @@ pub(super) fn remarks(status: &Status) -> String {
             let _ = writeln!(out, "{}: {}", service.name, symptom.explain());
         }
     }
+    for service in &status.services {
+        if service.servers.iter().flat_map(|server| &server.checks).any(|check| check.is_expired) {
+            let _ = writeln!(
+                out,
+                "{}: no real server has a valid certificate, so the expired ones stay; renew them",
+                service.name
+            );
+        }
+    }
     for why in &status.disabled_checks {
         let _ = writeln!(out, "MISC_CHECK disabled: {why}");
     }
@@ -48,7 +58,7 @@ pub(super) fn remarks(status: &Status) -> String {
         let changes = pluralize(count, "unsaved change");
         let _ = writeln!(out, "{changes}, which a reboot loses; save the table with 'ipvsctl save'");
     }
-    out + &status.notify.to_string()
+    out + &status.notify.to_string() + &safeguards::describe(&status.safeguards)
 }
 
 /// Names the servers that may lack each VIP. The remedy has its own line, so that a terminal does not wrap the command.

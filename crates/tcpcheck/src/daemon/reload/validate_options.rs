@@ -29,6 +29,8 @@ impl DaemonOptions for WatchArgs {
                 for unused in services.iter().flat_map(|services| self.unused_settings(services)) {
                     problems.push(Problem::warning(UNUSED_OPTION, &unused.check, &unused));
                 }
+                problems
+                    .extend(services.into_iter().flat_map(|services| ineffective_options(self, services)));
             }
             Err(problem) => {
                 problems.push(problem);
@@ -68,6 +70,14 @@ impl DaemonOptions for WatchArgs {
                 | "suspect-after"
         )
     }
+}
+
+fn ineffective_options(args: &WatchArgs, mut services: Parsed) -> Vec<Problem> {
+    if args.checks.apply(&mut services).is_err() {
+        return Vec::new();
+    }
+    let found = args.ineffective_options(&services.config).into_iter();
+    found.map(|(option, message)| Problem::warning("option-without-effect", option, message)).collect()
 }
 
 /// Returns the services that a start would check, or `None` if this user cannot find out.

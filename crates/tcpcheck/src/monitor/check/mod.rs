@@ -3,6 +3,7 @@
 pub(super) mod attempts;
 pub(crate) mod changed_checks;
 pub(super) mod check_set;
+pub(crate) mod excused_failures;
 pub(crate) mod ha_suspend;
 pub(super) mod monitored_check;
 pub(super) mod overdue_checks;

@@ -3,6 +3,8 @@
 //! A firewall that admits the VIP only from clients fails the probe of a healthy server. A failure therefore counts only if
 //! the probe works for another server of the service. Otherwise the server has the checks that it would have without
 //! `--via vip`. If the probe is its only check of the port, a standby connection to its own address replaces it.
+//!
+//! A probe that the admin has not asked for also needs proof: it must have passed on that server, or clients must fail there.
 
 use lvs_core::time::Time;
 
@@ -114,6 +116,25 @@ impl Monitor {
         false
     }
 
+    /// Returns true if the probe of a real server is ignored only because it lacks proof.
+    pub(crate) fn awaits_proof(&self, id: ServerId) -> bool {
+        self.ignored_probe(id).is_some_and(lacks_proof)
+    }
+
+    /// Makes the probe of a real server count from its next attempt on, because clients fail there too.
+    pub(crate) fn prove_probe(&mut self, id: ServerId) {
+        if let Some(check) = self.server(id).probe_check().and_then(|number| self.checks.get_mut(number)) {
+            check.vip_trust = VipTrust::Trusted;
+        }
+    }
+
+    /// Returns true if a probe that needed proof keeps its server out of service.
+    pub(in crate::monitor) fn has_failed_proven_probe(&self, id: ServerId) -> bool {
+        self.checks_of(id).any(|check| {
+            matches!(&*check.key.task, Task::Vip(via) if via.needs_proof) && !check.state.is_up()
+        })
+    }
+
     /// Marks the probes and their standbys among the checks of a real server.
     pub(in crate::monitor) fn mark_probes(&mut self, id: ServerId) {
         if !self.options.may_ignore_probes {
@@ -129,6 +150,12 @@ impl Monitor {
                 continue;
             }
             server.set_purpose(probe, Purpose::Probe);
+            if via.needs_proof {
+                if self.checks.get(probe).is_some_and(lacks_proof) && server.probe().role == Role::Counts {
+                    server.set_probe(VipProbe { role: Role::Unconfirmed, ..server.probe() });
+                }
+                continue;
+            }
             for &other in &numbers {
                 if matches!(task(other), Some(Task::Tcp(dial)) if *dial == via.dial) {
                     server.set_purpose(other, Purpose::Standby);
@@ -148,49 +175,68 @@ impl Monitor {
         warnings: &mut Vec<String>,
     ) -> bool {
         let before = self.server(id).probe();
-        let Some(check) = self.server(id).probe_check().and_then(|number| self.checks.get(number)) else {
-            return false;
-        };
+        let Some(number) = self.server(id).probe_check() else { return false };
+        let Some(check) = self.checks.get(number) else { return false };
         let mut probe = VipProbe {
             lone_failures: count_lone_failures(self.server(id), check, observed, &self.checks),
             ..before
         };
+        if let Some(check) = self.checks.get_mut(observed).filter(|_| number == observed) {
+            update_trust(check, probe.fails_alone());
+        }
+
+        let Some(check) = self.checks.get(number) else { return false };
         match (check.state.is_up(), check.state.failing_since()) {
+            _ if lacks_proof(check) && probe.fails_alone() => probe.role = Role::Blocked,
+            _ if lacks_proof(check) => {}
             (true, None) if check.attempts.passed() > 0 => probe.role = Role::Counts,
             (false, Some(since)) => {
-                let tally = tally_probes(&self.services[id.vs], since, &self.checks);
+                let mut tally = tally_probes(&self.services[id.vs], since, &self.checks);
+                if check.key.task.needs_proof() {
+                    // This server is known to have no such firewall, whatever the others have.
+                    tally.blocked = 0;
+                }
                 probe.role = role_after_failure(probe, self.server(id).health().up, &tally);
             }
             // The probe is retrying, rising or has not run yet.
             _ => {}
         }
-        let is_observed = self.server(id).probe_check() == Some(observed);
-        if let Some(check) = self.checks.get_mut(observed).filter(|_| is_observed) {
-            update_trust(check, probe.fails_alone());
-        }
         if probe == before {
             return false;
         }
-        self.services.is_unsaved |= (probe.role == Role::Blocked) != (before.role == Role::Blocked);
-        warnings.extend(self.first_blocked_warning(id.vs, probe));
+        self.services.is_unsaved |= probe.role != before.role
+            && (!check.state.is_up() || [probe.role, before.role].contains(&Role::Blocked));
+        warnings.extend(self.first_blocked_warning(id, probe));
         self.services.edit_server(id).set_probe(probe);
         probe.ignored() != before.ignored()
     }
 
     /// Returns a warning if `next`, the new state of a probe, is the first of its service to be evidently blocked.
-    fn first_blocked_warning(&self, vs: u32, next: VipProbe) -> Option<String> {
+    fn first_blocked_warning(&self, id: ServerId, next: VipProbe) -> Option<String> {
         let is_evident = |probe: VipProbe| probe.role == Role::Blocked && probe.fails_alone();
-        let service = &self.services[vs];
+        let service = &self.services[id.vs];
         if !is_evident(next) || service.servers().any(|(.., server)| is_evident(server.probe())) {
             return None;
         }
 
+        if self.awaits_proof(id) {
+            return Some(format!(
+                "{}: real server {} does not answer the probe of the VIP, and stays in service while its clients succeed; \
+                 run 'rs-prep check' on it",
+                name(service.config()),
+                self.endpoint(id)
+            ));
+        }
         Some(format!(
             "{}: ignoring --via vip, because the real servers respond only at their own addresses: either their \
              firewall must admit the VIP from this director, or clients fail too; run 'rs-prep check' on them",
             name(service.config())
         ))
     }
+}
+
+fn lacks_proof(probe: &MonitoredCheck) -> bool {
+    probe.key.task.needs_proof() && probe.vip_trust != VipTrust::Trusted
 }
 
 fn update_trust(check: &mut MonitoredCheck, fails_alone: bool) {

@@ -49,6 +49,8 @@ pub(crate) struct SavedState {
     pub kept: BTreeSet<(ServiceKey, Endpoint)>,
     /// The servers whose `--via vip` probe is blocked, in the same form.
     pub blocked_probes: BTreeSet<(ServiceKey, Endpoint)>,
+    /// The servers that a probe keeps out although it needs proof, in the same form.
+    pub failed_probes: BTreeSet<(ServiceKey, Endpoint)>,
     /// The manual edits of services.
     pub service_edits: Vec<edit::ServiceChange>,
     /// The servers that were drained before the restart. Their weight of 0 was not requested by a check.
@@ -136,6 +138,7 @@ impl Monitor {
             Some(weight).filter(|weight| is_own && serves(id) && !(is_temporary && *weight == 0))
         });
 
+        monitor.restore_proofs(&saved_state.failed_probes);
         monitor.update_all(now);
         commands.extend(standby_checks::stop_unneeded(&mut monitor.checks, &monitor.services, now));
         monitor.services.restore_manual_edits(saved_state.edits, found);
@@ -151,8 +154,9 @@ impl Monitor {
     /// Returns the state for the next daemon. The owned services include those of skipped configuration blocks.
     pub(crate) fn saved_state(&self) -> SavedState {
         SavedState {
-            kept: self.saved_names(|server| server.health().kept),
-            blocked_probes: self.saved_names(|server| server.probe().role == Role::Blocked),
+            kept: self.saved_names(|id| self.server(id).health().kept),
+            blocked_probes: self.saved_names(|id| self.server(id).probe().role == Role::Blocked),
+            failed_probes: self.saved_names(|id| self.has_failed_proven_probe(id)),
             owned: self.services.owned(),
             was_quiescent: self.options.quiesces(),
             drains: self.drains.clone(),
@@ -167,8 +171,8 @@ impl Monitor {
         Some((*self.services[id.vs].keys().first()?, self.endpoint(id)))
     }
 
-    fn saved_names(&self, is_selected: fn(&MonitoredServer) -> bool) -> BTreeSet<(ServiceKey, Endpoint)> {
-        let selected = servers(&self.config).filter(|(id, ..)| is_selected(self.server(*id)));
+    fn saved_names(&self, is_selected: impl Fn(ServerId) -> bool) -> BTreeSet<(ServiceKey, Endpoint)> {
+        let selected = servers(&self.config).filter(|(id, ..)| is_selected(*id));
         selected.filter_map(|(id, ..)| self.saved_name(id)).collect()
     }
 
@@ -176,6 +180,16 @@ impl Monitor {
         for (id, ..) in servers(&Arc::clone(&self.config)) {
             if self.saved_name(id).is_some_and(|name| blocked.contains(&name)) {
                 self.services.edit_server(id).set_probe(VipProbe::blocked());
+            }
+        }
+    }
+
+    fn restore_proofs(&mut self, failed: &BTreeSet<(ServiceKey, Endpoint)>) {
+        for (id, ..) in servers(&Arc::clone(&self.config)) {
+            if self.saved_name(id).is_some_and(|name| failed.contains(&name)) {
+                self.mark_probes(id);
+                self.prove_probe(id);
+                self.services.edit_server(id).set_probe(VipProbe::default());
             }
         }
     }

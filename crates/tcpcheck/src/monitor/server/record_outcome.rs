@@ -4,6 +4,7 @@ use lvs_core::addr::Endpoint;
 use lvs_core::time::Time;
 
 use super::real_server::Failure;
+use crate::checks::Task;
 use crate::checks::outcome::{Outcome, Reason};
 use crate::checks::up_down_state::Verdict;
 use crate::config::build_checks::ServerId;
@@ -45,10 +46,14 @@ impl Monitor {
         let changes =
             watched.attempts.record(outcome, watched.key.schedule.retries, watched.state.is_up(), now);
         let servers = watched.servers.clone();
+        let is_implicit_probe = matches!(&*watched.key.task, Task::Vip(via) if via.needs_proof);
         // A pass clears a suspicion, and a failure strengthens it.
         if let Some(reason) = watched.suspicion.take() {
             self.set_suspicion(check, (!has_passed).then_some(*reason));
         }
+
+        // The next daemon must know which of these probes keep a server out.
+        self.services.is_unsaved |= changed && is_implicit_probe;
 
         for &id in &servers {
             standby_checks::start(
