@@ -20,7 +20,7 @@ pub enum Compatibility {
 /// The configuration.
 impl Compatibility {
     /// Rule lines or JSON can take the place of a keepalived.conf only for tcpcheck under its own name.
-    pub(crate) fn reads_table_files(self) -> bool {
+    pub fn reads_table_files(self) -> bool {
         self == Self::Native
     }
 

@@ -9,6 +9,7 @@ use lvs_core::shell::word;
 use lvs_core::sys::file;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::sys::process::discovery;
+use lvs_core::table_file::has_rule_lines;
 
 use crate::daemon_units::password::is_password_option;
 use crate::daemon_units::unit::Daemon;
@@ -26,6 +27,16 @@ pub const APPLY_COMMAND: &str = "lvs-apply --strict";
 pub fn default_file() -> &'static str {
     static OF_DAEMON: LazyLock<Option<String>> = LazyLock::new(tcpcheck_file);
     if lacks_keepalived_conf() { OF_DAEMON.as_deref().unwrap_or(DEFAULT_PATH) } else { DEFAULT_PATH }
+}
+
+/// Returns the file of rule lines that `tcpcheck watch --config CONFIG` runs, if it runs one.
+pub fn saved_table(config: &str) -> Option<String> {
+    if config == DEFAULT_PATH && lacks_keepalived_conf() {
+        return Path::new(DEFAULT_RULES_FILE).is_file().then(|| DEFAULT_RULES_FILE.to_owned());
+    }
+    // A pipe can be read only once.
+    let bytes = Path::new(config).is_file().then(|| file::read(config).ok())??;
+    has_rule_lines(&bytes).then(|| config.to_owned())
 }
 
 fn lacks_keepalived_conf() -> bool {

@@ -79,7 +79,7 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
                 return Ok(status);
             }
             args.id.apply();
-            daemon::start::run(&args.with_implied())
+            daemon::start::run(*args)
         }
         Some(Action::Status(args)) => client::status(&args),
         Some(Action::Metrics(args)) => client::metrics(&args),

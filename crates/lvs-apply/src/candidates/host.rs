@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use lvs_core::compatibility::Compatibility;
 use lvs_core::runtime::config::DEFAULT_PATH;
-use lvs_protocol::config_source::DEFAULT_RULES_FILE;
+use lvs_protocol::config_source::{DEFAULT_RULES_FILE, saved_table};
 use lvs_protocol::options_file::{Daemon, PATH, Presence, value_in, words, words_in};
 
 use super::CandidateError;
@@ -22,12 +22,18 @@ pub(super) fn rules_file(new_options: Option<&[u8]>) -> Result<Option<PathBuf>, 
     for (daemon, replacement) in [(Daemon::Vrrpd, "--interface"), (Daemon::Tcpcheck, "--rules")] {
         let presence = Presence::query(daemon)?;
         let has_default = Path::new(DEFAULT_PATH).exists();
-        let mut config = config_named_by(&options_of(daemon), replacement, has_default);
+        let is_rules =
+            |path: &PathBuf| daemon == Daemon::Tcpcheck && saved_table(&path.to_string_lossy()).is_some();
+        let mut config =
+            config_named_by(&options_of(daemon), replacement, has_default).filter(|path| !is_rules(path));
         if let Some(invocation) = presence.invocation() {
-            if daemon == Daemon::Tcpcheck && presence.has_option(daemon, replacement) {
-                running_rules = invocation.config_file();
+            let file = invocation.config_file();
+            if daemon == Daemon::Tcpcheck && presence.has_option(daemon, replacement)
+                || file.as_ref().is_some_and(is_rules)
+            {
+                running_rules = file;
             } else {
-                config = invocation.config_file();
+                config = file;
             }
         }
         if config.is_none() && presence.compatibility() == Compatibility::Keepalived {

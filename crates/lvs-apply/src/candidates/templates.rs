@@ -16,8 +16,8 @@ const OPTIONS: &str = r#"# The options of the health checks and of the failover;
 # Remove the '#' before the last two lines, and enter your VIP, your health page and this host's interface.
 # If your servers have no health page, omit --check and its URL. No other cluster on the LAN may have the same --vrid.
 
-#TCPCHECK_OPTIONS="--rules /etc/lvs/rules --check https://192.168.15.111/healthz --via vip --interval 1s --share-drains"
-#VRRPD_OPTIONS="--interface ens192 --vrid 51 --vip 192.168.15.111 --nopreempt --follow-checks --sync-connections"
+#TCPCHECK_OPTIONS="--rules /etc/lvs/rules --check https://192.168.15.111/healthz"
+#VRRPD_OPTIONS="--interface ens192 --vrid 51 --vip 192.168.15.111"
 "#;
 
 pub(super) fn of(kind: Kind) -> &'static [u8] {

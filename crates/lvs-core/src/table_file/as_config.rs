@@ -56,6 +56,12 @@ impl TableFile {
     }
 }
 
+/// Returns true if a configuration file is read as rule lines, and neither as JSON nor as a keepalived.conf.
+pub fn has_rule_lines(bytes: &[u8]) -> bool {
+    let text = lossy(bytes);
+    is_table(&text) && detect_format(&text) != InputFormat::Json
+}
+
 /// A keepalived.conf may be empty, or begin with a stray line such as `---`, and the first rule may be mistyped. So the
 /// first line alone does not decide.
 fn is_table(text: &str) -> bool {

@@ -8,6 +8,7 @@ pub mod rule_lines;
 mod source_locations;
 mod virtual_servers;
 
+pub use as_config::has_rule_lines;
 pub use detect::{InputFormat, detect_format};
 pub use json::{SnapshotDocument, change_to_json, to_json};
 pub use parse::TableFile;

@@ -6,8 +6,9 @@ use std::net::IpAddr;
 
 use lvs_core::vip_status_file::{self, Served};
 
-/// Follows a VIP on a line of its own.
+/// Each follows a VIP on a line of its own.
 const UNCHECKED_SUFFIX: &str = " unchecked";
+const RESPONDING_SUFFIX: &str = " responding";
 
 /// The state of a director's VIPs.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -16,13 +17,19 @@ pub struct VipReport {
     pub served: Served,
     /// The VIPs with a service that lacks its quorum while `ha_suspend` keeps its checks from running for the first time.
     pub unchecked: BTreeSet<IpAddr>,
+    /// The VIPs with a service that keeps a failed server, which still responds and may serve its clients.
+    pub responding: BTreeSet<IpAddr>,
 }
 
 impl VipReport {
     /// Parses one file, or several concatenated. Unknown lines are ignored.
     pub fn parse(text: &str) -> Self {
-        let unchecked = text.lines().filter_map(|line| line.strip_suffix(UNCHECKED_SUFFIX)?.parse().ok());
-        Self { served: vip_status_file::parse(text), unchecked: unchecked.collect() }
+        let with = |suffix| text.lines().filter_map(|line| line.strip_suffix(suffix)?.parse().ok()).collect();
+        Self {
+            served: vip_status_file::parse(text),
+            unchecked: with(UNCHECKED_SUFFIX),
+            responding: with(RESPONDING_SUFFIX),
+        }
     }
 }
 
@@ -31,6 +38,9 @@ impl fmt::Display for VipReport {
         f.write_str(&vip_status_file::print(&self.served))?;
         for vip in &self.unchecked {
             writeln!(f, "{vip}{UNCHECKED_SUFFIX}")?;
+        }
+        for vip in &self.responding {
+            writeln!(f, "{vip}{RESPONDING_SUFFIX}")?;
         }
         Ok(())
     }

@@ -30,7 +30,7 @@ const WATCH_EXAMPLES: &str = "\
 The service reads the options from TCPCHECK_OPTIONS in /etc/default/lvs-tools.
 To change that file, run 'lvs-apply --edit options'.
 
-Example: tcpcheck watch --rules /etc/lvs/rules --check https://192.168.15.111/healthz --via vip";
+Example: tcpcheck watch --rules /etc/lvs/rules --check https://192.168.15.111/healthz";
 
 /// Health-check real servers (backends) and update the IPVS table
 #[derive(Debug, Parser)]

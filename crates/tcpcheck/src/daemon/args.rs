@@ -14,6 +14,7 @@ use lvs_core::runtime::cli::{BraceTolerance, ConfigId};
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::runtime::daemon::metrics_server;
 use lvs_core::time::parse_duration;
+use lvs_protocol::config_source::saved_table;
 use lvs_protocol::tcpcheck::UnusedCheck;
 
 use crate::checks::hold_down::HoldDown;
@@ -43,6 +44,8 @@ pub(crate) struct WatchArgs {
     #[arg(help_heading = CONFIGURATION)]
     pub rules: Option<String>,
     /// The virtual servers: a keepalived.conf, or the output of 'ipvsctl -Sn' or 'ipvsctl list --json'
+    ///
+    /// Without a keepalived.conf, the default is /etc/lvs/rules. With --ipvs, a file of rule lines is the same as --rules.
     #[arg(long, short = 'f', value_name = "FILE", default_value = DEFAULT_PATH, value_hint = ValueHint::FilePath)]
     #[arg(help_heading = CONFIGURATION)]
     pub config: String,
@@ -76,10 +79,13 @@ pub(crate) struct WatchArgs {
     // Its sysctl would send a reused port to the peer, whose synchronized entry sends it back.
     #[arg(conflicts_with = "by_vip")]
     pub reset_after: Vec<Scoped<Option<Duration>>>,
-    /// Send each drain and resume to the other directors through vrrpd, and adopt theirs
+    /// Send each drain and resume to the other directors through vrrpd, and adopt theirs [default with --rules]
     #[arg(long, requires = "table", conflicts_with_all = ["drain_file", "by_vip", "announce"])]
-    #[arg(help_heading = RECOVERY)]
+    #[arg(help_heading = RECOVERY, hide_short_help = true)]
     pub share_drains: bool,
+    /// Keep each drain and resume on this director
+    #[arg(long, conflicts_with = "share_drains", help_heading = RECOVERY, hide_short_help = true)]
+    pub no_share_drains: bool,
     /// Consecutive passed attempts that bring a failed server back
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     #[arg(help_heading = RECOVERY, hide_short_help = true)]
@@ -160,10 +166,15 @@ fn suspect_time(text: &str) -> anyhow::Result<Scoped<Duration>> {
 }
 
 impl WatchArgs {
-    /// Sets the options that `--rules` implies.
+    /// Sets the options that `--rules` implies. A saved table that is the configuration counts as `--rules` with `--ipvs`.
     pub(crate) fn with_implied(mut self) -> Self {
         if let Some(file) = &self.rules {
             (self.config, self.ipvs) = (file.clone(), true);
+        } else if let Some(file) =
+            saved_table(&self.config).filter(|_| self.compatibility().reads_table_files())
+        {
+            self.rules = self.ipvs.then(|| file.clone());
+            self.config = file;
         }
         self
     }
@@ -316,6 +327,14 @@ impl WatchArgs {
         self.announce.is_some() || self.by_vip
     }
 
+    /// Returns true if the drains are exchanged with the other directors.
+    pub(crate) fn shares_drains(&self) -> bool {
+        let is_possible = self.stores_drains()
+            && !self.must_match_other_directors()
+            && self.reset_times().general.is_some();
+        self.share_drains || is_possible && !self.no_share_drains
+    }
+
     /// Returns true if the drains outlast a reboot. A drain file would replace them anyway.
     pub(crate) fn stores_drains(&self) -> bool {
         self.rules.is_some() && self.drain_file.is_none()
@@ -332,7 +351,7 @@ impl WatchArgs {
         for (flag, is_set) in [
             ("--no-suspicion", !self.uses_suspicion(env)),
             ("--by-vip", self.by_vip),
-            ("--share-drains", self.share_drains),
+            ("--share-drains", self.shares_drains()),
         ] {
             words.extend(is_set.then(|| flag.to_owned()));
         }

@@ -13,9 +13,10 @@ use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::VipReport;
 
 use super::RETRY_DELAY;
+use crate::checks::outcome::{Outcome, Reason};
 use crate::control::spare_capacity::has_quorum_apart_from_rolls;
 use crate::kernel::Kernel;
-use crate::monitor::Monitor;
+use crate::monitor::{Monitor, MonitoredService};
 use crate::rules::Rules;
 
 /// How often the file's modification time is updated, so that vrrpd can see that the daemon is alive.
@@ -98,11 +99,15 @@ impl ServedFile {
         for service in monitor.services() {
             let has_quorum = !service.is_overloaded() && has_quorum_apart_from_rolls(monitor, service);
             let is_unchecked = !has_quorum && monitor.has_unchecked_server(service);
+            let is_responding = !has_quorum && has_responding_server(monitor, service);
             for key in service.keys() {
                 let Some(vip) = vip(key) else { continue };
                 // The kernel refuses an unknown scheduler. With `--by-vip`, a service is added only after its VIP.
                 let is_loaded = kernel.has(key) || is_by_vip;
                 *report.served.entry(vip).or_default() |= is_loaded && has_quorum;
+                if is_loaded && is_responding {
+                    report.responding.insert(vip);
+                }
                 if is_loaded && is_unchecked {
                     report.unchecked.insert(vip);
                 }
@@ -124,6 +129,23 @@ impl ServedFile {
         let served = self.written.served.keys().map(|vip| (*vip, false)).collect();
         self.write(VipReport { served, ..VipReport::default() }, now);
     }
+}
+
+/// Returns true if a kept server fails only by what it answers. Its health page may be broken while its clients are served.
+fn has_responding_server(monitor: &Monitor, service: &MonitoredService) -> bool {
+    let mut kept = service.servers().filter(|(.., server)| server.health().kept);
+    kept.any(|(id, config, _)| {
+        monitor.checks_of(id).all(|check| match check.attempts.last() {
+            // Only the agent has stopped.
+            Some(Outcome::Fail(Reason::Refused)) => {
+                check.key.task.dial().is_some_and(|dial| dial.to != *config.endpoint)
+            }
+            Some(Outcome::Fail(why)) => {
+                why.is_response() || matches!(why, Reason::SlowPage | Reason::SlowReply(_))
+            }
+            _ => true,
+        })
+    })
 }
 
 /// Returns the VIP of a service, or `None` for a fwmark service.

@@ -53,7 +53,14 @@ use crate::rules::{self, HostServices, Rules};
 use crate::scale_out::by_vip::LocalVips;
 
 /// Runs `tcpcheck watch` and returns 0 after a normal stop. Fails on invalid arguments or files, and on system errors.
-pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
+pub(crate) fn run(args: WatchArgs) -> anyhow::Result<u8> {
+    // A namespace has one running table, so a further daemon with `--config` runs its file as it is.
+    let is_taken = || Store::existing().is_ok_and(|store| store.is_some_and(|store| store.has_daemon()));
+    let args = &if args.rules.is_none() && args.config != config::DEFAULT_PATH && is_taken() {
+        args
+    } else {
+        args.with_implied()
+    };
     if let Some(conflict) = args.conflict() {
         return Err(UsageError(conflict.message).into());
     }

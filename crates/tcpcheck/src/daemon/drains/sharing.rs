@@ -34,6 +34,8 @@ pub(in crate::daemon) struct Sharing {
     /// The configured servers and their hosts. Most reloads never need them.
     configured: OnceCell<BTreeSet<Drained>>,
     clock_log: RateLimiter,
+    /// True once another director has shared its drains.
+    has_had_peer: bool,
 }
 
 impl Sharing {
@@ -50,7 +52,7 @@ impl Sharing {
         let relays = Relays::new(now)?;
         engine.watch(&relays, RELAYS, Interest::Read)?;
         let (directors, configured, clock_log) = Default::default();
-        Ok(Self { relays, directors, configured, clock_log })
+        Ok(Self { relays, directors, configured, clock_log, has_had_peer: false })
     }
 
     /// Creates the socket for vrrpd unless it exists.
@@ -140,6 +142,7 @@ impl Sharing {
         monitor: &Monitor,
         now: Time,
     ) -> (Option<(DrainList, Vec<Drained>)>, bool) {
+        self.has_had_peer = true;
         let (own, wall) = (monitor.drains(), wall_milliseconds());
         if entries.iter().any(|entry| merge::is_too_new(entry.stamp, wall))
             && self.clock_log.pass(now).is_some()
@@ -182,6 +185,11 @@ impl Sharing {
         let is_configured = |server| self.is_configured(server, monitor.config());
         let peers = self.directors.compare(monitor.drains(), &self.relays.live_directors(now), is_configured);
         self.relays.send(&FromTcpcheck::Peers(peers));
+    }
+
+    /// Returns true if no director has shared its drains, although one would have by now.
+    pub(in crate::daemon) fn is_alone(&self, now: Time) -> bool {
+        !self.has_had_peer && !self.relays.is_starting(now)
     }
 
     /// Responds to `Request::Confirmations`.

@@ -93,7 +93,7 @@ fn read(
     if let Some((new_args, options)) = new {
         (args.checks, args.fail_open) = (new_args.checks, new_args.fail_open);
         (args.reset_after, args.share_drains) = (new_args.reset_after, new_args.share_drains);
-        args.suspect_after = new_args.suspect_after;
+        (args.suspect_after, args.no_share_drains) = (new_args.suspect_after, new_args.no_share_drains);
         new_options = Some(Box::new((args.clone(), options)));
     }
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);

@@ -20,10 +20,11 @@ impl DaemonOptions for WatchArgs {
     const SHOWN_IN_PLAN: &[&str] = &["check", "check-host", "check-status", "interval", "timeout", "retries"];
 
     fn problems(&self) -> Vec<Problem> {
+        let args = &self.clone().with_implied();
         let mut problems = Vec::from_iter(
-            self.conflict().map(|conflict| Problem::invalid(&conflict.word, conflict.message)),
+            args.conflict().map(|conflict| Problem::invalid(&conflict.word, conflict.message)),
         );
-        match read_services(self) {
+        match read_services(args) {
             Ok(services) => {
                 problems.extend(self.checks.problems(services.as_ref()));
                 for unused in services.iter().flat_map(|services| self.unused_settings(services)) {
@@ -67,6 +68,7 @@ impl DaemonOptions for WatchArgs {
                 | "fail-open"
                 | "reset-after"
                 | "share-drains"
+                | "no-share-drains"
                 | "suspect-after"
         )
     }

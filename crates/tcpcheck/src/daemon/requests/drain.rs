@@ -62,8 +62,8 @@ impl Daemon {
 
     /// Applies `--share-drains` and the configuration, at the start and in a reload.
     pub(in crate::daemon) fn configure_sharing(&mut self, now: Time) {
-        let running = self.sharing.take().filter(|_| self.source.args.share_drains);
-        if self.source.args.share_drains {
+        let running = self.sharing.take().filter(|_| self.source.args.shares_drains());
+        if self.source.args.shares_drains() {
             self.sharing = Sharing::configure(running, &self.checks.engine, now);
         }
 

@@ -18,6 +18,7 @@ use crate::control::roll_state::roll_state;
 use crate::control::services_json::running_services;
 use crate::control::status_json::{mask_options, show_in_service, snapshot};
 use crate::control::{metrics, readiness};
+use crate::daemon::safeguards;
 use crate::monitor::check::changed_checks;
 use crate::passive::connection_counts::Counts;
 
@@ -77,9 +78,12 @@ impl Daemon {
             Request::BeginEvacuation(_) | Request::RollState(_) if self.kernel.is_none() => {
                 bail!(RequestError::NoTable)
             }
-            Request::Confirmations => serde_json::to_string(
-                &self.sharing.as_mut().map(|sharing| sharing.confirmations(monitor.drains(), now)),
-            )?,
+            Request::Confirmations => {
+                // Unless the admin expects a peer, a director that has never had one waits for none.
+                let is_expected = self.source.args.share_drains;
+                let sharing = self.sharing.as_mut().filter(|sharing| is_expected || !sharing.is_alone(now));
+                serde_json::to_string(&sharing.map(|sharing| sharing.confirmations(monitor.drains(), now)))?
+            }
             Request::Checked(server, age) => readiness::respond(monitor, server, Some(now - age)),
             Request::Serving(server) => readiness::respond(monitor, server, None),
             Request::RollState(_) if self.announcement.is_some() => bail!(RequestError::ActiveActive),
@@ -139,6 +143,8 @@ impl Daemon {
         let compared = self.rules.as_ref().map(compare);
         let mut status = Status { config, unsaved_changes, compared, ..self.status(request.is_trusted) };
         status.unused_checks = self.source.args.unused(&Vec::from_iter(self.monitor.services.all_keys()));
+        let store = self.state_file.stored_drains.as_ref();
+        status.safeguards = safeguards::describe(&self.source.args, self.monitor.options(), store);
         if !request.is_trusted {
             mask_options(&mut status);
         }

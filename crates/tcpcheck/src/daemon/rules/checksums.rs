@@ -18,7 +18,11 @@ pub(in crate::daemon) struct ChecksumPublisher {
 
 impl ChecksumPublisher {
     pub(in crate::daemon) fn new(args: &WatchArgs) -> Self {
-        Self { options: args.compared_options(std::env::var_os), shares_drains: args.share_drains, due: None }
+        Self {
+            options: args.compared_options(std::env::var_os),
+            shares_drains: args.shares_drains(),
+            due: None,
+        }
     }
 
     /// Returns when [`Self::publish`] must be repeated, to show vrrpd that this daemon is alive.
