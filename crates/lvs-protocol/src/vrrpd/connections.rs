@@ -47,6 +47,9 @@ pub struct ConnectionSync {
     pub interface: String,
     /// The other directors with which this one synchronizes the IPVS connection table.
     pub peers: Vec<IpAddr>,
+    /// True if another director has taken part since the start.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_had_peer: bool,
     /// An explanation of the state.
     pub detail: String,
     /// The number of complete table transfers sent or received.

@@ -8,6 +8,7 @@ use lvs_core::runtime::notify::NotifyStatus;
 use serde::{Deserialize, Serialize};
 
 use super::{ConnectionSync, HandoverStatus, OtherDirector, Tracker, TrackerKind};
+use crate::safeguards::Safeguard;
 use crate::shared_drains::DrainPeer;
 
 string_enum! {
@@ -54,6 +55,9 @@ pub struct Report {
     pub restart_checksum: Option<String>,
     /// The virtual routers, in the configuration's order.
     pub instances: Vec<Router>,
+    /// With `--vip`, the state of each safeguard.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub safeguards: Vec<Safeguard>,
     /// The latest VIPs that reloads have removed from the configuration, and not added again.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub removed_vips: Vec<IpAddr>,

@@ -119,7 +119,7 @@ fn forwarding_loop(
         false => observed.sync_daemons.contains(&DaemonRole::Backup),
     };
     let complete = settings.is_empty() && is_syncing;
-    let line = "on both directors: vrrpd --sync-connections, or in global_defs of a keepalived.conf: lvs_sync_daemon IFACE INSTANCE";
+    let line = "on both directors: run vrrpd with --vip, or write in global_defs of a keepalived.conf: lvs_sync_daemon IFACE INSTANCE";
     let finding = finding.steps(settings);
     (!complete).then(|| if is_syncing { finding } else { finding.advice(line.to_owned()) })
 }

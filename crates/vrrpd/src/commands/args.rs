@@ -31,7 +31,7 @@ The service reads the daemon's options from VRRPD_OPTIONS in /etc/default/lvs-to
 To add a VIP, add another --vip there; 'lvs-apply -h' shows all steps.
 
 Examples:
-  vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111 --nopreempt
+  vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111
   vrrpd status                         # is this director MASTER or BACKUP?
   vrrpd release --require-successor    # on the master: fail over
   vrrpd resume                         # on the same host: become available again";
@@ -116,7 +116,7 @@ pub(super) enum Subcommands {
     },
     /// End maintenance mode and rejoin the election
     #[command(
-        after_help = "With --nopreempt, the VIPs stay where they are. To move them back, run 'vrrpd release' and then 'vrrpd resume' on the new master.\n\n\
+        after_help = "With equal priorities or --nopreempt, the VIPs stay where they are. To move them back, run 'vrrpd release' and then 'vrrpd resume' on the new master.\n\n\
         Example: vrrpd resume"
     )]
     Resume {
@@ -201,9 +201,13 @@ pub(super) struct InstanceArgs {
 pub(super) struct DaemonArgs {
     #[command(flatten)]
     pub(super) router: RouterArgs,
-    /// Lower the priority while tcpcheck finds no healthy real server, so that another host takes over
-    #[arg(long, help_heading = ROUTER)]
+    /// Lower the priority while tcpcheck finds no healthy real server, so that another host takes over [default with --vip,
+    /// beside 'tcpcheck watch --rules']
+    #[arg(long, help_heading = ROUTER, hide_short_help = true)]
     pub(super) follow_checks: bool,
+    /// Keep the priority whatever tcpcheck finds
+    #[arg(long, conflicts_with = "follow_checks", help_heading = ROUTER, hide_short_help = true)]
+    pub(super) no_follow_checks: bool,
     /// Run the vrrp_instance blocks of this keepalived.conf
     #[arg(long, short = 'f', value_name = "FILE", help_heading = FILE)]
     #[arg(required_unless_present_any = ["interface", "vrid", "vip", "default_config"])]

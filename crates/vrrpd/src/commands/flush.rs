@@ -46,7 +46,8 @@ fn flush_all(source: Option<impl ConfigSource>, socket: &str, removed: &mut Stri
     })?;
     let mut network =
         NetworkIo::open(GarpIntervals::default()).map_err(|e| StartError::io("open sockets", &e))?;
-    let config = source.map(|mut source| source.read());
+    let mut config = source.map(|mut source| source.read());
+    config.iter_mut().flatten().for_each(DaemonConfig::continue_dual_role);
     // These locks are held too, because a daemon with another name may run the same virtual routers.
     let mut vrid_locks = VridLocks::default();
     if let Some(Ok(config)) = &config {

@@ -7,6 +7,7 @@ use lvs_core::conf::model::{Command, SyncDaemon};
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::options_file::{RunningOptions, Scope};
 use lvs_protocol::plan::KnownFindings;
 
@@ -79,6 +80,39 @@ pub struct DaemonConfig {
     pub origin: Option<LoadedConfig>,
     /// The warnings and tolerated errors of that file.
     pub findings: KnownFindings,
+    /// What the options say about the safeguards. `None` for a keepalived.conf, which has none by default.
+    pub safeguards: Option<Safeguards>,
+}
+
+/// What the admin has chosen for the defaults of `--vip`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Safeguards {
+    /// `--sync-connections`
+    pub sync_connections: Choice,
+    /// `--follow-checks`
+    pub follow_checks: Choice,
+}
+
+/// The state of an option that also has a form with `--no-`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Choice {
+    /// It applies while its condition holds.
+    Default,
+    /// It always applies.
+    On,
+    /// It never applies.
+    Off,
+}
+
+impl Choice {
+    /// Combines an option with its opposite.
+    pub fn of(is_on: bool, is_off: bool) -> Self {
+        match (is_on, is_off) {
+            (true, _) => Self::On,
+            (false, true) => Self::Off,
+            (false, false) => Self::Default,
+        }
+    }
 }
 
 impl DaemonConfig {
@@ -96,10 +130,22 @@ impl DaemonConfig {
         self
     }
 
+    /// Gives the instance its sync daemon if the previous run has set `backup_only`, which works only with one.
+    pub fn continue_dual_role(&mut self) {
+        if self.safeguards.is_some_and(|chosen| chosen.sync_connections != Choice::Off)
+            && IpvsSysctl::BackupOnly.is_temporary()
+        {
+            self.instances.iter_mut().for_each(|spec| spec.sync_daemon = Some(spec.implied_sync_daemon()));
+        }
+    }
+
     /// Makes each instance's priority depend on the health checks behind its VIPs (`--follow-checks`). Members of a sync
     /// group use the VIPs of the whole group.
     pub fn follow_checks(&mut self) {
-        self.tracked.setup = if self.origin.is_none() {
+        let is_default = self.safeguards.is_some_and(|chosen| chosen.follow_checks == Choice::Default);
+        self.tracked.setup = if is_default {
+            if tcpcheck_has_rules_option() { Setup::BesideRules } else { Setup::OnlyWithRules }
+        } else if self.origin.is_none() {
             Setup::Options
         } else if self.balanced != Balanced::default() {
             Setup::VirtualServers

@@ -59,6 +59,7 @@ pub fn from_keepalived_conf(config: &Config, compatibility: Compatibility) -> Da
             min_auto_priority_delay: *global.min_auto_priority_delay,
             no_swap: *global.no_swap,
         },
+        safeguards: None,
         sync_daemon: global.sync_daemon.clone().filter(|d| d.instance.is_empty()),
         balanced: Balanced::of(config),
         dynamic_interfaces: *global.dynamic_interfaces,

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use lvs_core::addr::Family;
+use lvs_core::conf::At;
 use lvs_core::conf::model::{AuthHmac, SyncDaemon, Tracking};
 
 use super::{IpLine, Vip, Vmac};
@@ -81,6 +82,19 @@ pub struct Spec {
 }
 
 impl Spec {
+    /// Returns the equivalent of `lvs_sync_daemon INTERFACE INSTANCE`.
+    pub fn implied_sync_daemon(&self) -> SyncDaemon {
+        SyncDaemon {
+            interface: At::assumed(self.interface.clone()),
+            instance: At::assumed(self.name.clone()),
+            id: At::assumed(self.vrid.into()),
+            max_len: At::default(),
+            port: At::default(),
+            ttl: At::default(),
+            group: None,
+        }
+    }
+
     /// Creates an instance configuration with defaults for all other settings.
     pub fn new(
         name: &str,

@@ -13,7 +13,9 @@ mod summary;
 mod vip;
 
 pub use balanced::Balanced;
-pub use daemon_config::{ConfigSource, DaemonConfig, GarpIntervals, LinkDelay, RealtimeConfig, StaticConfig};
+pub use daemon_config::{
+    Choice, ConfigSource, DaemonConfig, GarpIntervals, LinkDelay, RealtimeConfig, Safeguards, StaticConfig,
+};
 pub use from_conf::from_keepalived_conf;
 pub use instance_spec::Spec;
 pub use routes_and_rules::IpLine;

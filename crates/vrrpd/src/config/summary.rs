@@ -63,6 +63,7 @@ fn global_section(config: &DaemonConfig) -> Section {
         no_template_repair: _,
         origin: _,
         findings: _,
+        safeguards: _,
         static_config,
         sync_daemon,
         dynamic_interfaces,

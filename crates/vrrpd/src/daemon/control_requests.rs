@@ -111,6 +111,7 @@ impl<S: ConfigSource> Daemon<S> {
             handover: self.handover.status(&self.instances, &self.network.host, moment.now),
             directors: self.handover.other_directors(&self.instances, &self.network.host, moment.now),
             shared_drains: self.handover.shared_drains(moment.now),
+            safeguards: self.safeguards(),
             host_released: self.maintenance.is_host_released(),
             notify: self.notify_queue.notifier.status().for_client(trusted),
             ..report

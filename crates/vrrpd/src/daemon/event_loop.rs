@@ -30,7 +30,7 @@ use crate::instance::{Deadlines, Instance, OwnerId};
 use crate::maintenance::Maintenance;
 use crate::notify::delivery_queue::NotifyQueue;
 use crate::notify::exit_wait::{ExitWait, Progress};
-use crate::peers::{Departure, Handover};
+use crate::peers::{Departure, Handover, ImpliedSync};
 use crate::process::realtime::Realtime;
 use crate::process::vrid_lock::VridLocks;
 use crate::protocol::event::{Input, State};
@@ -61,6 +61,8 @@ pub struct Daemon<S> {
     pub(super) maintenance: Maintenance,
     pub(super) watch: TrackWatcher,
     pub(super) handover: Handover,
+    /// Present with `--vip`, which configures exactly one instance.
+    pub(super) implied_sync: Option<ImpliedSync>,
     pub(super) split_brain: Detector,
     /// Signals, control socket, metrics listener, systemd notifications and the thread that reads the configuration.
     pub(crate) runtime: DaemonRuntime<Reload<S>>,
@@ -251,6 +253,7 @@ impl<S: ConfigSource> Daemon<S> {
         earliest([
             self.network.deadline(),
             self.handover.deadline(),
+            self.implied_sync.as_ref().and_then(ImpliedSync::deadline),
             self.split_brain.deadline(),
             self.watch.deadline(),
             self.notify_queue.notifier.deadline(),
@@ -283,6 +286,7 @@ impl<S: ConfigSource> Daemon<S> {
     /// Runs the expired timers of all subsystems. Router timers and queued host changes are handled separately.
     fn tick(&mut self, now: Time) {
         self.tick_network(now);
+        self.tick_safeguards(now);
         self.handover.update_role(&self.instances);
         if self.handover.deadline().is_some_and(|due| due <= now) {
             self.handover.tick(&self.instances, |i| self.split_brain.has_conflict(i), &mut self.network, now);

@@ -7,6 +7,7 @@ mod link_events;
 mod receive_adverts;
 mod reload;
 mod router_actions;
+mod safeguards;
 mod signals;
 mod start;
 mod start_error;

@@ -89,7 +89,10 @@ impl<S: ConfigSource> Daemon<S> {
         self.process.removed_vips = former.filter(|vip| seen.insert(*vip)).take(MAX_REMOVED_VIPS).collect();
     }
 
-    fn apply_config(&mut self, config: DaemonConfig) {
+    fn apply_config(&mut self, mut config: DaemonConfig) {
+        if let (Some(sync), Some(spec)) = (&self.implied_sync, config.instances.first_mut()) {
+            spec.sync_daemon = sync.daemon(spec);
+        }
         self.network.garp.set_intervals(config.garp_intervals);
         self.network.link_delays.set(config.link_delays);
         self.process.realtime.change(config.realtime);

@@ -40,8 +40,9 @@ impl<S: ConfigSource> Daemon<S> {
     /// # Errors
     /// The daemon cannot start. The host is unchanged, except that leftovers of an earlier run may have been removed.
     pub fn start(mut source: S, name: &str, record: Option<&Path>) -> Result<Self, StartError> {
-        let config = source.read()?;
+        let mut config = source.read()?;
         let settings = summarize(&config);
+        config.continue_dual_role();
 
         // The lock comes first: two daemons would remove each other's addresses.
         let (control, state_file, saved) = lock_run_dir(name, config.compatibility)?;
@@ -92,6 +93,7 @@ impl<S: ConfigSource> Daemon<S> {
             maintenance: saved.intent.maintenance(),
             watch,
             handover,
+            implied_sync: None,
             runtime,
             split_brain,
             notify_queue: NotifyQueue::new(notifier),
@@ -100,6 +102,7 @@ impl<S: ConfigSource> Daemon<S> {
         };
 
         daemon.prepare_host(saved, &config.static_config)?;
+        config.safeguards.inspect(|chosen| daemon.start_implied_sync(chosen.sync_connections));
         daemon.start_instances(&config.tracked, &config.notify, config.sync_daemon, config.balanced)?;
         daemon.runtime.systemd.ready();
 

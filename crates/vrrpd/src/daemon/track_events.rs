@@ -8,15 +8,20 @@ use crate::config::ConfigSource;
 use crate::instance::Instance;
 use crate::keepalived_log;
 use crate::notify::Event;
-use crate::protocol::event::{Input, State};
+use crate::protocol::event::{Input, State, Tracked};
 use crate::track::priority::Doubt;
 use crate::track::{Kind, TrackState};
 
 impl<S: ConfigSource> Daemon<S> {
     /// Passes the tracked priority and faults to a router, and starts it once all its trackers have a result.
     pub(super) fn update_tracked(&mut self, at: usize, now: Time) {
+        let is_cut_off = self.is_cut_off(at);
         let instance = &mut self.instances[at];
-        let tracked = self.watch.with_ability(&instance.spec.name, instance.tracking.tracked());
+        let tracked = Tracked {
+            is_cut_off,
+            ..self.watch.with_ability(&instance.spec.name, instance.tracking.tracked())
+        };
+        instance.is_serving = self.watch.is_serving(&instance.spec.name);
         instance.highest_priority = instance.highest_priority.max(tracked.priority);
         let begins = instance.router.state() == State::Init
             && !instance.tracking.is_pending()
@@ -46,6 +51,9 @@ impl<S: ConfigSource> Daemon<S> {
     pub(super) fn take_track_changes(&mut self) {
         let now = clock::now();
         let mut changes = Vec::new();
+        for instance in self.instances.iter().filter(|instance| instance.spec.follows_checks) {
+            self.watch.set_serving_peer(&instance.spec.name, self.handover.serving_peer(instance.id, now));
+        }
         self.watch.process_events(now, &mut changes);
         for change in &changes {
             // This text is part of the `--record` format and must not change.

@@ -5,6 +5,7 @@
 //! create is first written to the [`state_file`], so that [`leftovers`] can remove it after a crash.
 
 pub mod addresses;
+pub mod balancing;
 pub mod error;
 pub(crate) mod interface_and_source;
 pub mod interface_sysctls;

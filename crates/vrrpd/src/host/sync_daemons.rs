@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use lvs_core::addr::Family;
+use lvs_core::conf::model::SyncDaemon;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::plan::{Daemon, DaemonRole, Op, SYNC_GROUP, SYNC_PORT};
 use lvs_core::sys::netlink::ipvs::Client;
@@ -256,6 +257,15 @@ fn execute(operations: &[Op]) -> Vec<String> {
         _ => None,
     });
     failures.collect()
+}
+
+/// Returns true if a sync daemon runs that vrrpd has not started. With `backup_only`, the receiver of `own` outlasts vrrpd.
+pub fn has_foreign(owned: &[OwnedDaemon], own: &SyncDaemon) -> bool {
+    let receiver = is_backup_only().then(|| own.in_role(DaemonRole::Backup));
+    running().iter().any(|daemon| {
+        let mut ours = owned.iter().map(|owned| &owned.daemon).chain(&receiver);
+        !ours.any(|own| matches(own, daemon)) && !is_handover_sender(daemon) && !is_handover_receiver(daemon)
+    })
 }
 
 /// Returns true if `net.ipv4.vs.backup_only` is set: IPVS then forwards nothing while a receiver runs.

@@ -9,7 +9,7 @@ use lvs_core::sys::rtnl::Address;
 use crate::config::{DaemonConfig, Spec};
 use crate::host::snapshot::HostSnapshot;
 
-/// Logs the [`warnings`] of a configuration file. The option `--vip` has its own wording.
+/// Logs the [`warnings`] of a configuration file. A `--vip` goes to its [`home`] instead.
 pub(crate) fn log_warnings(config: &DaemonConfig, host: &HostSnapshot) {
     if config.origin.is_some() {
         for warning in warnings(&config.instances, host) {
@@ -41,8 +41,17 @@ pub(crate) fn warnings(instances: &[Spec], host: &HostSnapshot) -> Vec<String> {
     found
 }
 
+/// Returns the other Ethernet interface in whose subnet a VIP lies, if it does not lie in one of `own`.
+pub(crate) fn home<'a>(vip: IpAddr, own: &str, host: &'a HostSnapshot) -> Option<&'a str> {
+    let mut subnets = subnets(host);
+    subnets.retain(|(name, _)| {
+        *name == own || host.link(name).is_some_and(|link| link.arp && link.mac.is_some())
+    });
+    other_interface(vip, own, &subnets)
+}
+
 /// Returns this host's global addresses that have a subnet, each with its interface.
-pub(crate) fn subnets(host: &HostSnapshot) -> Vec<(&str, Prefix)> {
+fn subnets(host: &HostSnapshot) -> Vec<(&str, Prefix)> {
     let mut subnets = Vec::new();
     for address in host.addresses().filter(|own| own.scope == Address::GLOBAL && !own.prefix.is_host()) {
         subnets.extend(host.link_at(address.link).map(|link| (link.name.as_str(), address.prefix)));
@@ -51,7 +60,7 @@ pub(crate) fn subnets(host: &HostSnapshot) -> Vec<(&str, Prefix)> {
 }
 
 /// Returns an interface whose subnet contains `vip`, unless a subnet of the interface `own` does.
-pub(crate) fn other_interface<'a>(vip: IpAddr, own: &str, subnets: &[(&'a str, Prefix)]) -> Option<&'a str> {
+fn other_interface<'a>(vip: IpAddr, own: &str, subnets: &[(&'a str, Prefix)]) -> Option<&'a str> {
     let mut other = None;
     for &(interface, subnet) in subnets {
         // The VIP itself is on the master's interface, and on the loopback interface of a real server.

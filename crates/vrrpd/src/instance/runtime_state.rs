@@ -42,6 +42,8 @@ pub struct Instance {
     pub tracking: TrackedPriority,
     /// The highest effective priority since the start or the last reload.
     pub highest_priority: u8,
+    /// True while a running tcpcheck reports a healthy server behind the VIPs.
+    pub is_serving: bool,
     /// The index of the configured interface, if it exists.
     pub link: Option<u32>,
     /// The index of the interface that receives advertisements: the configured one or its VMAC.
@@ -98,6 +100,7 @@ impl Instance {
             first_name: spec.name.clone(),
             router: Router::new(spec.params.clone()),
             tracking: tracking(&spec),
+            is_serving: false,
             highest_priority: 0,
             link: None,
             rx_link: None,

@@ -1,6 +1,7 @@
 //! Connects the daemon to the state machines and their driver, and to the features that depend on `lvs_sync_daemon`.
 
 use std::io;
+use std::ops::RangeInclusive;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
 use std::time::Duration;
@@ -28,7 +29,7 @@ use super::services::ServiceCache;
 use crate::config::{Balanced, DaemonConfig};
 use crate::host::snapshot::HostSnapshot;
 use crate::host::sockets::network_io::NetworkIo;
-use crate::instance::Instance;
+use crate::instance::{Instance, OwnerId};
 use crate::protocol::event::{self as router, State};
 
 /// How often a master offers its connections, and every director sends its checksums and drains.
@@ -132,6 +133,11 @@ impl Handover {
     /// Returns the drains of the other directors, or `None` without `tcpcheck watch --share-drains`.
     pub fn shared_drains(&self, now: Time) -> Option<Vec<DrainPeer>> {
         self.comparison.shared_drains(now)
+    }
+
+    /// Returns the first and the latest time at which another director has reported that it could serve an instance.
+    pub fn serving_peer(&self, instance: OwnerId, now: Time) -> Option<RangeInclusive<Time>> {
+        self.comparison.serving_peer(instance, now)
     }
 
     /// Returns the kernel's sync daemons that should run now, or `None` while that is undecided.

@@ -97,6 +97,9 @@ pub struct Tracked {
     /// True if [`Ability::NoServer`] is only assumed, because the health checks first run when the VIPs arrive.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_unchecked: bool,
+    /// True if this master has taken over only because it is cut off from the network.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_cut_off: bool,
 }
 
 /// Whether a director could serve the clients of an instance's VIPs.
@@ -121,6 +124,7 @@ impl Tracked {
             is_last_choice: false,
             ability: None,
             is_unchecked: false,
+            is_cut_off: false,
         }
     }
 }

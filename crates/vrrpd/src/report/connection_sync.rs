@@ -23,6 +23,7 @@ pub(crate) enum Condition {
 pub(crate) struct SyncStatus {
     pub(crate) condition: Condition,
     pub(crate) peers: BTreeSet<IpAddr>,
+    pub(crate) has_had_peer: bool,
     transfers: u64,
     last_transfer: Option<TransferSummary>,
 }
@@ -61,6 +62,7 @@ impl SyncStatus {
             state,
             interface: interface.to_owned(),
             peers: self.peers.iter().copied().collect(),
+            has_had_peer: self.has_had_peer,
             detail: detail.to_owned(),
             transfers: self.transfers,
             last_transfer: self.last_transfer,

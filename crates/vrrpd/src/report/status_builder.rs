@@ -60,6 +60,8 @@ fn router(
 ) -> Router {
     let (spec, tracked, since) = (&i.spec, i.router.tracked(), i.router.since());
     let state = i.router.state().into();
+    // The safeguards say why the checks have no effect.
+    let is_shown = |entry: &&Entry| (entry.kind, entry.state()) != (Kind::Checks, TrackState::Off);
     let faulty = |k: &Kind| tracked.faults & k.bit() != 0;
 
     Router {
@@ -71,7 +73,7 @@ fn router(
         base_priority: spec.params.priority,
         why: i.tracking.to_string(),
         faults: Kind::ALL.iter().copied().filter(faulty).collect(),
-        tracked: i.tracking.entries().iter().map(|e| tracker(e, &runs, moment)).collect(),
+        tracked: i.tracking.entries().iter().filter(is_shown).map(|e| tracker(e, &runs, moment)).collect(),
         interface: spec.interface.clone(),
         vrid: spec.vrid,
         protocol: if spec.params.version == Version::V2 { 2 } else { 3 },

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
 use lvs_core::text::pluralize;
+use lvs_protocol::safeguards;
 use lvs_protocol::shared_drains::DrainPeer;
 use lvs_protocol::vrrpd::{
     ConnectionSync, HandoverStatus, OtherDirector, Report, Router, Signing, State, TrackerEffect,
@@ -44,6 +45,9 @@ fn write_report(f: &mut String, report: &Report) -> fmt::Result {
     }
     if let Some(peers) = &report.shared_drains {
         write_shared_drains(f, peers)?;
+    }
+    if !report.safeguards.is_empty() {
+        write!(f, "\n{}", safeguards::describe(&report.safeguards))?;
     }
     if !report.notify.notify_failures.is_empty() {
         write!(f, "\n{}", report.notify)?;

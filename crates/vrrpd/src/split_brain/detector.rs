@@ -70,6 +70,11 @@ impl Detector {
         self.state(instance).is_some_and(|state| state.conflicts().next().is_some())
     }
 
+    /// Returns true if a master has heard neither the gateway nor another router since its takeover.
+    pub fn is_isolated(&self, instance: &Instance) -> bool {
+        self.state(instance).is_some_and(|state| matches!(state.gateway, GatewayCheck::Isolated(_)))
+    }
+
     /// The time at which [`Self::tick`] must be called. It is never due in [`Mode::Off`], so no socket is opened.
     pub fn deadline(&self) -> Option<Time> {
         self.next.filter(|_| self.mode != Mode::Off)

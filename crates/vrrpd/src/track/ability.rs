@@ -15,8 +15,10 @@ pub enum Setup {
     Options,
     /// vrrpd runs a keepalived.conf that has a `virtual_server`.
     VirtualServers,
-    /// The keepalived.conf has no `virtual_server`, and tcpcheck is configured with `--rules`.
+    /// vrrpd has no `virtual_server`, and tcpcheck is configured with `--rules`.
     BesideRules,
+    /// The default of `--vip` otherwise, which applies once `tcpcheck watch --rules` has run.
+    OnlyWithRules,
     /// Neither configuration mentions load balancing.
     #[default]
     FloatingIp,
@@ -43,6 +45,8 @@ pub(super) struct CheckReport {
     pub(super) is_current: bool,
     /// True if `tcpcheck watch --rules` has run since the boot.
     pub(super) has_running_table: bool,
+    /// True if tcpcheck has not renewed `vips` for a minute, which is longer than a restart takes.
+    pub(super) is_stale: bool,
 }
 
 /// The result for one instance.
@@ -54,38 +58,80 @@ pub(super) struct Assessment {
     pub(super) state: TrackState,
     /// True if the servers count as down only because their checks have never run.
     pub(super) is_unchecked: bool,
+    /// True if a running tcpcheck reports a healthy server.
+    pub(super) is_serving: bool,
+    /// Why the checks leave the priority as it is.
+    pub(super) obstacle: Option<Obstacle>,
+}
+
+/// Why the checks do not decide. Except without rules, another director that reports a healthy server takes over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Obstacle {
+    #[error("no 'tcpcheck watch --rules' runs here")]
+    NoRules,
+    #[error("tcpcheck has stopped, but no other director reports a healthy server")]
+    Stale,
+    #[error("the servers answer with errors, but no other director reports a healthy one")]
+    Errors,
+    #[error("no service is on a VIP, and no other director reports a healthy one")]
+    NoService,
 }
 
 impl Assessment {
     const fn new(ability: Option<Ability>, state: TrackState) -> Self {
-        Self { ability, state, is_unchecked: false }
+        Self { ability, state, is_unchecked: false, is_serving: false, obstacle: None }
     }
+
+    /// Returns true if this director may be unable to serve, but another one could be worse.
+    pub(super) fn is_in_doubt(self) -> bool {
+        self.obstacle.is_some_and(|obstacle| obstacle != Obstacle::NoRules)
+    }
+
+    /// The result in doubt, once another director is known to be better.
+    pub(super) const OUTDONE: Self = Self::new(Some(Ability::NoServer), TrackState::Down);
 }
 
 /// Returns true if the host would refuse the clients of its VIPs without an IPVS service.
 pub(super) fn needs_table(setup: Setup, report: &CheckReport) -> bool {
-    setup != Setup::FloatingIp || report.has_running_table
+    !matches!(setup, Setup::FloatingIp | Setup::OnlyWithRules) || report.has_running_table
 }
 
 /// Decides whether this director can serve `vips`.
 pub(super) fn assess(setup: Setup, table: KernelTable, report: &CheckReport, vips: &[IpAddr]) -> Assessment {
     let needs_table = needs_table(setup, report);
+    let without_effect = |ability, obstacle| Assessment {
+        obstacle: Some(obstacle),
+        ..Assessment::new(ability, TrackState::Off)
+    };
+    if setup == Setup::OnlyWithRules && !needs_table {
+        return without_effect(None, Obstacle::NoRules);
+    }
+
     let are_servers_down = is_lost(&report.vips.served, vips);
+    let is_listed = vips.iter().any(|vip| report.vips.served.contains_key(vip));
     let lacks_table = match table {
         KernelTable::Unknown | KernelTable::HasServices => false,
         KernelTable::JustEmptied => are_servers_down,
         // A running tcpcheck restores its services, or with `--by-vip` adds them when the VIP arrives.
-        KernelTable::Empty => are_servers_down || !report.is_current,
+        KernelTable::Empty => {
+            are_servers_down || !report.is_current || report.has_running_table && !is_listed
+        }
     };
     if needs_table && lacks_table {
         return Assessment::new(Some(Ability::NoService), TrackState::Down);
     }
-    if are_servers_down {
+    if are_servers_down && !vips.iter().any(|vip| report.vips.responding.contains(vip)) {
         let is_unchecked = vips.iter().any(|vip| report.vips.unchecked.contains(vip));
-        return Assessment { ability: Some(Ability::NoServer), state: TrackState::Down, is_unchecked };
+        return Assessment { is_unchecked, ..Assessment::new(Some(Ability::NoServer), TrackState::Down) };
     }
-    let is_balanced = needs_table || vips.iter().any(|vip| report.vips.served.contains_key(vip));
-    Assessment::new(is_balanced.then_some(Ability::CanServe), TrackState::Up)
+
+    let ability = (needs_table || is_listed).then_some(Ability::CanServe);
+    match (report.has_running_table, report.is_stale) {
+        (true, true) => without_effect(ability, Obstacle::Stale),
+        _ if are_servers_down => without_effect(ability, Obstacle::Errors),
+        (true, false) if !is_listed => without_effect(ability, Obstacle::NoService),
+        _ => Assessment { is_serving: is_listed, ..Assessment::new(ability, TrackState::Up) },
+    }
 }
 
 #[cfg(test)]

@@ -7,13 +7,13 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::Args;
 use lvs_core::addr::{Family, Prefix};
-use lvs_core::conf::At;
-use lvs_core::conf::model::SyncDaemon;
 use lvs_core::runtime::cli::{dynamic_candidates, interfaces};
 use lvs_core::sys::file;
 use lvs_core::time::parse_duration;
 
-use crate::config::{DaemonConfig, Spec, Vip};
+use super::validate_options::read_host;
+use crate::config::{Choice, DaemonConfig, Spec, Vip};
+use crate::host::vip_subnets;
 use crate::protocol::packet::{Auth, Version};
 use crate::protocol::params::Params;
 use crate::protocol::validate::AdvertFilter;
@@ -38,7 +38,7 @@ pub(in crate::commands) struct RouterArgs {
     /// The priority of this host; the highest one becomes master
     #[arg(long, value_name = "1-255", default_value_t = 100, value_parser = clap::value_parser!(u8).range(1..))]
     priority: u8,
-    /// An address to hold while master (repeatable). The first one selects VRRP over IPv4 or IPv6, so its family must be
+    /// An address to hold while master (repeatable); one in the subnet of another interface goes there. The first one selects VRRP over IPv4 or IPv6, so its family must be
     /// the same on all hosts
     #[arg(long, value_name = "ADDR/32", requires = "interface")]
     pub(in crate::commands) vip: Vec<Prefix>,
@@ -59,9 +59,13 @@ pub(in crate::commands) struct RouterArgs {
     /// Do not take the VIPs from a master with a lower priority
     #[arg(long)]
     nopreempt: bool,
-    /// Keep a copy of the IPVS connections on the backup, so that they survive a crash of the master
-    #[arg(long, requires = "interface", conflicts_with = "config")]
+    /// Keep a copy of the IPVS connections on the backup, so that they survive a crash of the master [default: while a
+    /// VIP has a service, and no other program runs a sync daemon]
+    #[arg(long, requires = "interface", conflicts_with = "config", hide_short_help = true)]
     sync_connections: bool,
+    /// Keep no such copy
+    #[arg(long, requires = "interface", conflicts_with_all = ["config", "sync_connections"], hide_short_help = true)]
+    no_sync_connections: bool,
 }
 
 /// Why options that the parser has accepted describe no virtual router.
@@ -104,6 +108,10 @@ impl RouterArgs {
             instances: vec![self.spec(interface, vrid, self.auth()?)],
             ..DaemonConfig::default()
         })
+    }
+
+    pub(super) fn sync_choice(&self) -> Choice {
+        Choice::of(self.sync_connections, self.no_sync_connections)
     }
 
     pub(in crate::commands) fn validate(&self) -> Result<(), InvalidRouter> {
@@ -171,9 +179,11 @@ impl RouterArgs {
             check_source: false,
             old_checksum_group: None,
         };
-        let vips = self.vip.iter().map(|v| Vip::plain(interface, *v)).collect();
+        let host = read_host();
+        let home = |vip: &Prefix| host.as_ref().and_then(|host| vip_subnets::home(vip.addr, interface, host));
+        let vips = self.vip.iter().map(|vip| Vip::plain(home(vip).unwrap_or(interface), *vip)).collect();
         let spec = Spec::new(&format!("vrid-{vrid}"), interface, vrid, group, params, advert_filter, vips);
-        Spec { sync_daemon: self.sync_connections.then(|| sync_daemon(&spec)), ..spec }
+        Spec { sync_daemon: self.sync_connections.then(|| spec.implied_sync_daemon()), ..spec }
     }
 }
 
@@ -183,17 +193,4 @@ fn invisible_part(password: &[u8]) -> Option<&'static str> {
         return Some("a byte order mark");
     }
     (password.trim_ascii_end().len() < password.len().min(PASSWORD_BYTES)).then_some("trailing white space")
-}
-
-/// Returns the equivalent of `lvs_sync_daemon INTERFACE INSTANCE`.
-fn sync_daemon(spec: &Spec) -> SyncDaemon {
-    SyncDaemon {
-        interface: At::assumed(spec.interface.clone()),
-        instance: At::assumed(spec.name.clone()),
-        id: At::assumed(spec.vrid.into()),
-        max_len: At::default(),
-        port: At::default(),
-        ttl: At::default(),
-        group: None,
-    }
 }

@@ -12,13 +12,12 @@ use lvs_protocol::options_file::{DaemonOptions, RunningOptions, Scope, arguments
 
 use super::option_notes::ignored_options;
 use super::single_router::RouterArgs;
-use super::validate_options::misplaced_vips;
 use crate::commands::args::DaemonArgs;
 use crate::commands::flush::flush;
 use crate::commands::output::print_error;
 use crate::config::load_file::ConfigFile;
 use crate::config::split_brain_mode::Mode;
-use crate::config::{ConfigSource, DaemonConfig};
+use crate::config::{Choice, ConfigSource, DaemonConfig, Safeguards};
 use crate::daemon::{Daemon, StartError};
 
 /// The source of the configuration, with the options that override it.
@@ -27,7 +26,7 @@ struct CliConfigSource {
     origin: Origin,
     /// `None` unless the daemon was started from the options file.
     options: Option<RunningOptions>,
-    follow_checks: bool,
+    follow_checks: Choice,
     split_brain: Option<Mode>,
     no_connection_handover: bool,
     no_template_repair: bool,
@@ -45,13 +44,14 @@ impl ConfigSource for CliConfigSource {
         let mut config = match &mut self.origin {
             Origin::ConfigFile(file) => file.read(),
             Origin::Options(options) => {
-                for (_, warning) in misplaced_vips(options) {
-                    log::warn!("{warning}");
-                }
-                options.config()
+                let chosen =
+                    Safeguards { sync_connections: options.sync_choice(), follow_checks: self.follow_checks };
+                options.config().map(|config| DaemonConfig { safeguards: Some(chosen), ..config })
             }
         }?;
-        if self.follow_checks {
+        if self.follow_checks == Choice::On
+            || self.follow_checks == Choice::Default && config.safeguards.is_some()
+        {
             config.follow_checks();
         }
         config.split_brain = self.split_brain.map_or_else(Mode::from_env, Ok)?;
@@ -98,7 +98,7 @@ pub(in crate::commands) fn daemon(run: DaemonArgs) -> ExitCode {
     let source = CliConfigSource {
         origin,
         options: RunningOptions::of_this_process(DaemonArgs::DAEMON, compatibility),
-        follow_checks: run.follow_checks,
+        follow_checks: Choice::of(run.follow_checks, run.no_follow_checks),
         split_brain: run.split_brain,
         no_connection_handover: run.no_connection_handover,
         no_template_repair: run.no_template_repair,

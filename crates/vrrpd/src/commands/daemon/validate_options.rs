@@ -1,7 +1,6 @@
 //! Validates the daemon's options against this host, for `vrrpd check` and for a reload.
 
 use std::io::{self, ErrorKind};
-use std::net::IpAddr;
 
 use lvs_core::sys::rtnl::Rtnl;
 use lvs_protocol::options_file::{Daemon, DaemonOptions, Problem};
@@ -10,7 +9,6 @@ use super::option_notes::{compare_with_rules, ignored_options};
 use super::single_router::RouterArgs;
 use crate::commands::args::DaemonArgs;
 use crate::host::snapshot::HostSnapshot;
-use crate::host::vip_subnets::{other_interface, subnets};
 
 impl DaemonOptions for DaemonArgs {
     const DAEMON: Daemon = Daemon::Vrrpd;
@@ -57,30 +55,9 @@ fn router_problems(router: &RouterArgs) -> Vec<Problem> {
             problems.push(Problem::unavailable(interface, message));
         }
     }
-    for (vip, warning) in misplaced_vips(router) {
-        problems.push(Problem::warning("vip-on-other-interface", &vip.to_string(), warning));
-    }
     problems
 }
 
-fn read_host() -> Option<HostSnapshot> {
+pub(super) fn read_host() -> Option<HostSnapshot> {
     HostSnapshot::read(&mut Rtnl::open().ok()?).ok()
-}
-
-/// Returns each VIP that belongs to the subnet of another interface, with a warning.
-pub(super) fn misplaced_vips(router: &RouterArgs) -> Vec<(IpAddr, String)> {
-    let Some(interface) = &router.interface else { return Vec::new() };
-    let Some(host) = read_host() else { return Vec::new() };
-    let Some(own) = host.link(interface) else { return Vec::new() };
-    let subnets = subnets(&host);
-    let mut found = Vec::new();
-    for vip in router.vip.iter().map(|prefix| prefix.addr) {
-        let Some(other) = other_interface(vip, &own.name, &subnets) else { continue };
-        let warning = format!(
-            "--vip {vip} is in the subnet of {other}, but is added to {interface}, so the hosts on {other} will not \
-             notice a failover; use a keepalived.conf with '{vip} dev {other}'"
-        );
-        found.push((vip, warning));
-    }
-    found
 }

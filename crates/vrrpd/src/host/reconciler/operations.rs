@@ -16,6 +16,7 @@ use crate::host::reconciler::change_order::Operation;
 use crate::host::reconciler::owner_state::Owner;
 use crate::host::snapshot::HostSnapshot;
 use crate::host::sockets::network_io::NetworkIo;
+use crate::host::sync_daemons::OwnedDaemon;
 use crate::host::vmac;
 use crate::instance::OwnerId;
 
@@ -219,6 +220,11 @@ impl Reconciler {
         if desired.is_some_and(|desired| self.sync_daemons.set_desired(desired)) {
             self.reconcile_sync_daemons(host);
         }
+    }
+
+    /// Returns the sync daemons that vrrpd has started or adopted.
+    pub fn owned_sync_daemons(&self) -> &[OwnedDaemon] {
+        self.sync_daemons.owned()
     }
 
     /// Returns true if another program's sync daemon stays in the place of vrrpd's.

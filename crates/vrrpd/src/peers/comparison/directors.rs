@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use lvs_core::addr::Prefix;
@@ -37,6 +38,8 @@ pub(super) struct Summary {
     pub(super) checksums: Option<Checksums>,
     /// Its VIPs, by the corresponding instance of this host.
     pub(super) vips: BTreeMap<OwnerId, InstanceVips>,
+    /// Only for another director: whether it could serve each of those instances.
+    pub(super) serving: BTreeMap<OwnerId, bool>,
     /// Only for this host: the interfaces of its instances, by name.
     pub(super) interfaces: BTreeMap<String, Interface>,
 }
@@ -54,6 +57,8 @@ struct Director {
     checksums: Option<Checksums>,
     /// The VIPs with their times of arrival. One message may cover only some of the instances.
     vips: BTreeMap<OwnerId, (InstanceVips, Time)>,
+    /// The first and the latest of the consecutive messages by which it could serve each instance.
+    serving: BTreeMap<OwnerId, RangeInclusive<Time>>,
     last_message: Time,
     different_since: Option<Time>,
 }
@@ -156,12 +161,23 @@ impl Directors {
         }
         if has_room(&self.others) {
             let director = self.others.entry(address).or_default();
+            for (id, is_serving) in theirs.serving {
+                let earlier = director.serving.remove(&id).filter(|_| !director.is_silent(now));
+                let first = earlier.map_or(now, |reports| *reports.start());
+                director.serving.extend(is_serving.then_some((id, first..=now)));
+            }
             (director.checksums, director.last_message) = (theirs.checksums, now);
             for (id, vips) in theirs.vips {
                 director.vips.insert(id, (vips, now));
             }
             director.compare(&self.own, now);
         }
+    }
+
+    /// Returns the longest run of messages by which a live director could serve an instance.
+    pub(super) fn serving(&self, instance: OwnerId, now: Time) -> Option<RangeInclusive<Time>> {
+        let reports = self.others.values().filter_map(|director| director.serving.get(&instance));
+        reports.filter(|run| now.since(*run.end()) < SILENCE_TIMEOUT).min_by_key(|run| *run.start()).cloned()
     }
 
     /// Compares all directors with this host's current checksums, and forgets those that have long been silent.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::ops::RangeInclusive;
 
 use lvs_core::conf::model::SyncDaemon;
 use lvs_core::sys::poll::Poll;
@@ -17,8 +18,9 @@ use super::sockets::{Path, Sockets, unicast_peers};
 use super::vips::InstanceVips;
 use crate::config::Spec;
 use crate::host::snapshot::HostSnapshot;
-use crate::instance::Instance;
+use crate::instance::{Instance, OwnerId};
 use crate::peers::sync_target::SyncTarget;
+use crate::protocol::event::State;
 
 /// Compares this director with the others. Without a running table or shared drains, it sends nothing and has no socket.
 #[derive(Default)]
@@ -70,7 +72,11 @@ impl Comparison {
         let paths = destinations.keys().chain(self.relay.iter().flat_map(Relay::paths)).collect();
         self.sockets.reconcile(&paths, host, poll, now);
         for (path, specs) in &destinations {
-            let datagrams = ChecksumMessage::new(address, checksums, specs).encode();
+            let mut message = ChecksumMessage::new(address, checksums, specs);
+            let could_serve =
+                |i: &&Instance| i.is_serving && matches!(i.router.state(), State::Backup | State::Master);
+            instances.iter().filter(could_serve).for_each(|instance| message.set_serving(&instance.spec));
+            let datagrams = message.encode();
             if let Err(e) = datagrams.iter().try_for_each(|datagram| self.sockets.send(path, datagram)) {
                 log::debug!("cannot send the checksums to the other directors: {e}");
             }
@@ -120,6 +126,15 @@ impl Comparison {
         }
     }
 
+    /// Returns the first and the latest time at which another director has reported that it could serve an instance.
+    pub(in crate::peers) fn serving_peer(
+        &self,
+        instance: OwnerId,
+        now: Time,
+    ) -> Option<RangeInclusive<Time>> {
+        self.directors.as_ref()?.serving(instance, now)
+    }
+
     /// Returns the drains of the other directors, or `None` unless a tcpcheck shares its own.
     pub(in crate::peers) fn shared_drains(&self, now: Time) -> Option<Vec<DrainPeer>> {
         self.relay.as_ref()?.peers(now)
@@ -161,13 +176,14 @@ fn own_summary(instances: &[Instance], host: &HostSnapshot, now: Time) -> Summar
 }
 
 fn their_summary(message: &ChecksumMessage, instances: &[Instance]) -> Summary {
-    let mut vips = BTreeMap::new();
+    let (mut vips, mut serving) = (BTreeMap::new(), BTreeMap::new());
     for instance in instances {
+        serving.extend(message.is_serving(&instance.spec).map(|is_serving| (instance.id, is_serving)));
         if let Some(theirs) = message.vips_for(&instance.spec) {
             vips.insert(instance.id, theirs);
         }
     }
-    Summary { checksums: message.checksums, vips, ..Summary::default() }
+    Summary { checksums: message.checksums, vips, serving, ..Summary::default() }
 }
 
 /// Returns the instance whose source address identifies this director. The choice does not depend on the configuration's order.

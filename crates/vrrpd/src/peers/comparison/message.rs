@@ -1,11 +1,12 @@
 //! The control message with a director's checksums. Releases that do not know its kind ignore it.
 //!
 //! ```text
-//! control header | VIPs | the director's address | checksums of the table, the drains and the check options | VIP checksums
+//! control header | VIPs | the director's address | checksums of the table, the drains and the check options | VIP checksums | flags
 //! ```
 //!
 //! The port of each VIP is the VRID of its instance. The checksums have 8 bytes each, and are absent if they are unknown.
 //! There is one VIP checksum for each named VIP, which covers all VIPs of its instance.
+//! One byte of flags follows for each named VIP. Its lowest bit says that the sender could serve that instance.
 //! Further bytes are ignored, so a later release can add to the message.
 
 use std::collections::BTreeMap;
@@ -22,6 +23,7 @@ use crate::peers::control::{
 
 /// With this limit, a datagram fits into IPv6's smallest packet.
 const MAX_VIPS_PER_DATAGRAM: usize = 40;
+const SERVING_FLAG: u8 = 1;
 /// More than one VIP is named, so that an instance is still recognized if one director has an additional VIP.
 pub(super) const MAX_VIPS_PER_INSTANCE: usize = 4;
 
@@ -31,6 +33,8 @@ struct NamedVip {
     endpoint: Endpoint,
     /// The checksum of all VIPs of that instance.
     checksum: Option<Checksum>,
+    /// True if the sender has a healthy server for that instance, and takes part in its election.
+    is_serving: bool,
 }
 
 impl NamedVip {
@@ -59,10 +63,24 @@ impl ChecksumMessage {
         for spec in instances {
             let checksum = Some(InstanceVips::of(spec).checksum);
             for vip in spec.vips.iter().take(MAX_VIPS_PER_INSTANCE) {
-                vips.push(NamedVip { endpoint: Endpoint::new(vip.prefix.addr, spec.vrid.into()), checksum });
+                vips.push(NamedVip {
+                    endpoint: Endpoint::new(vip.prefix.addr, spec.vrid.into()),
+                    checksum,
+                    is_serving: false,
+                });
             }
         }
         Self { director, checksums, vips }
+    }
+
+    /// Reports that this director could serve an instance.
+    pub(super) fn set_serving(&mut self, spec: &Spec) {
+        self.vips.iter_mut().filter(|vip| vip.belongs_to(spec)).for_each(|vip| vip.is_serving = true);
+    }
+
+    /// Returns whether the sender could serve the instance of `spec`, if the message names that.
+    pub(super) fn is_serving(&self, spec: &Spec) -> Option<bool> {
+        self.vips.iter().find(|vip| vip.belongs_to(spec)).map(|vip| vip.is_serving)
     }
 
     /// Returns true if the sender has an instance with the VRID and one of the VIPs of `spec`.
@@ -91,6 +109,7 @@ impl ChecksumMessage {
                 for checksum in vips.iter().filter_map(|vip| vip.checksum) {
                     rest.extend(checksum.0);
                 }
+                rest.extend(vips.iter().map(|vip| if vip.is_serving { SERVING_FLAG } else { 0 }));
             }
             let endpoints: Vec<Endpoint> = vips.iter().map(|vip| vip.endpoint).collect();
             datagrams.push(encode_frame(CHECKSUMS_KIND, &endpoints, &rest));
@@ -105,7 +124,10 @@ impl ChecksumMessage {
         let checksums = take_checksums(&mut rest);
         let mut vips = Vec::new();
         for endpoint in endpoints {
-            vips.push(NamedVip { endpoint, checksum: take_checksum(&mut rest) });
+            vips.push(NamedVip { endpoint, checksum: take_checksum(&mut rest), is_serving: false });
+        }
+        for (vip, flags) in vips.iter_mut().zip(rest) {
+            vip.is_serving = flags & SERVING_FLAG != 0;
         }
         Some(Self { director: decode_item(director)?.addr, checksums, vips })
     }

@@ -264,6 +264,7 @@ impl Worker {
         // Checked under the lock, so that a stopped worker cannot overwrite the status of its successor.
         if !self.is_stopped() {
             status.condition = condition;
+            status.has_had_peer |= !peers.is_empty();
             status.peers = peers.into_iter().map(|(address, _)| address).collect();
         }
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use lvs_core::time::Time;
 
 use super::Router;
-use crate::protocol::event::Ability;
+use crate::protocol::event::{Ability, Tracked};
 use crate::protocol::timers::skew;
 use crate::protocol::validate::Advert;
 
@@ -40,12 +40,12 @@ impl Router {
         self.can_serve() && advert.priority == UNABLE
     }
 
-    /// Starts the recovery of a master whose priority was `before`, if it has become able to serve.
+    /// Starts the recovery of a master that has become able to serve, or reaches the network again.
     ///
     /// It may be master only because it was cut off from the LAN. If it won against the established master, which has the
     /// connections, they would break.
-    pub(super) fn begin_recovery(&mut self, before: u8, now: Time) {
-        if before == UNABLE && self.can_serve() {
+    pub(super) fn begin_recovery(&mut self, before: Tracked, now: Time) {
+        if before.priority == UNABLE && self.can_serve() || before.is_cut_off && !self.tracked.is_cut_off {
             self.recovering_until = Some(now + self.params.advert_interval * RECOVERY_INTERVALS);
         }
     }
@@ -55,7 +55,7 @@ impl Router {
         if self.timers.offer.is_some() {
             return UNSETTLED;
         }
-        if self.recovering_until.is_some_and(|until| now < until) {
+        if self.tracked.is_cut_off || self.recovering_until.is_some_and(|until| now < until) {
             return self.tracked.priority.min(UNSETTLED);
         }
         self.tracked.priority
@@ -66,7 +66,11 @@ impl Router {
     /// A master that cannot serve may have been cut off until just now. If both went out together, it would take the clients of
     /// the established master, and reset their connections, before that master's response arrives.
     pub(super) fn time_for_objection(&self) -> Duration {
-        if self.tracked.priority == UNABLE { OBJECTION_TIME } else { Duration::ZERO }
+        if self.tracked.priority == UNABLE || self.tracked.is_cut_off {
+            OBJECTION_TIME
+        } else {
+            Duration::ZERO
+        }
     }
 
     /// Returns true if the master has just begun its recovery. A backup must not preempt it before that has ended, or an

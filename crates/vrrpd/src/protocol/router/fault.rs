@@ -15,7 +15,7 @@ impl Router {
             // Without its interface, a leaving router can neither receive its successor's advertisement nor serve.
             State::Leaving if tracked.faults != 0 => self.handed_over(None, now, out),
             State::Backup if tracked.priority != before.priority => self.shift_down_timer(before.priority),
-            State::Master => self.begin_recovery(before.priority, now),
+            State::Master => self.begin_recovery(before, now),
             _ => (),
         }
         self.observe_own_checks(before, now);

@@ -5,6 +5,7 @@ use std::ffi::OsStr;
 use std::fs;
 use std::io;
 use std::net::IpAddr;
+use std::ops::RangeInclusive;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
@@ -29,6 +30,8 @@ use crate::track::ability::{Assessment, CheckReport, KernelTable, Setup, assess,
 
 /// The kernel does not announce changes of the IPVS table, so it is polled.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// For how long another director must report a healthy server while this one is in doubt. Its checks may lag a shared fault.
+const PEER_LEAD_TIME: Duration = Duration::from_secs(3);
 
 /// An instance whose priority depends on tcpcheck's health checks.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,6 +55,10 @@ pub(super) struct HealthCheckMonitor {
     next_poll: Option<Time>,
     /// The latest result for each follower, by the name of its instance.
     assessments: BTreeMap<String, Assessment>,
+    /// Since when each follower has been in doubt.
+    doubts: BTreeMap<String, Time>,
+    /// The first and the latest time at which another director has reported a healthy server for each follower.
+    serving_peers: BTreeMap<String, RangeInclusive<Time>>,
 }
 
 impl HealthCheckMonitor {
@@ -71,6 +78,8 @@ impl HealthCheckMonitor {
                     self.status_file = Some(path);
                     self.inotify = open_inotify(watch).inspect_err(warn_of_polling).ok();
                 }
+                // A floating IP needs no such directory.
+                Err(_) if setup == Setup::OnlyWithRules => {}
                 Err(e) => log::error!(
                     "--follow-checks: {}: {e}: health checks will not affect priorities",
                     run_dir::LVS.path().display()
@@ -87,7 +96,14 @@ impl HealthCheckMonitor {
         } else {
             self.next_poll.get_or_insert(now);
         }
-        self.reassess();
+        self.reassess(now);
+    }
+
+    pub(super) fn set_serving_peer(&mut self, instance: &str, reports: Option<RangeInclusive<Time>>) {
+        match reports {
+            Some(reports) => self.serving_peers.insert(instance.to_owned(), reports),
+            None => self.serving_peers.remove(instance),
+        };
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
@@ -111,7 +127,7 @@ impl HealthCheckMonitor {
         } else {
             self.table.read();
         }
-        if self.reassess() {
+        if self.reassess(now) {
             changes.extend(self.all());
         }
     }
@@ -119,6 +135,8 @@ impl HealthCheckMonitor {
     fn poll_table(&mut self, now: Time) {
         self.next_poll = Some(now + POLL_INTERVAL);
         self.report.has_running_table = Store::exists();
+        self.report.is_stale =
+            self.status_file.as_deref().and_then(age).is_some_and(|age| age > MAX_FILE_AGE);
         if !needs_table(self.setup, &self.report) {
             // If a reload adds the first `virtual_server`, tcpcheck thus has two polls to add its service.
             self.table = TableProbe::default();
@@ -128,11 +146,22 @@ impl HealthCheckMonitor {
     }
 
     /// Assesses every follower, and returns true if a result has changed.
-    fn reassess(&mut self) -> bool {
+    fn reassess(&mut self, now: Time) -> bool {
         let lacked_table = self.lacks_table();
         let before = std::mem::take(&mut self.assessments);
+        let doubts = std::mem::take(&mut self.doubts);
         for Follower { instance, vips } in &self.followers {
-            let assessment = assess(self.setup, self.table.state, &self.report, vips);
+            let mut assessment = assess(self.setup, self.table.state, &self.report, vips);
+            if assessment.is_in_doubt() {
+                let since = doubts.get(instance).copied().unwrap_or(now);
+                self.doubts.insert(instance.clone(), since);
+                let leads = |peer: &RangeInclusive<Time>| {
+                    peer.end().since(since.max(*peer.start())) >= PEER_LEAD_TIME
+                };
+                if self.serving_peers.get(instance).is_some_and(leads) {
+                    assessment = Assessment::OUTDONE;
+                }
+            }
             self.assessments.insert(instance.clone(), assessment);
         }
         if self.lacks_table() && !lacked_table {
@@ -187,7 +216,7 @@ impl HealthCheckMonitor {
         let Some(path) = &self.status_file else { return };
         let old =
             served_files(path).iter().filter_map(|file| age(file)).max().filter(|age| *age > MAX_FILE_AGE);
-        if let Some(age) = old.filter(|_| !self.followers.is_empty()) {
+        if let Some(age) = old.filter(|_| !self.followers.is_empty() && self.setup != Setup::OnlyWithRules) {
             log::warn!(
                 "--follow-checks: tcpcheck's results are {} s old and may be stale: is 'tcpcheck watch --ipvs' running?",
                 age.as_secs()

@@ -3,6 +3,7 @@
 //! The daemon calls [`TrackWatcher::process_events`] when either fires, and applies each [`TrackChange`] to its instances.
 
 use std::io;
+use std::ops::RangeInclusive;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::PathBuf;
 
@@ -12,6 +13,7 @@ use lvs_core::runtime::track_file::TrackedFiles;
 use lvs_core::sys::poll::{Event, Interest, Poll};
 use lvs_core::sys::process::proc_fs::ProcFs;
 use lvs_core::time::{Time, earliest};
+use lvs_protocol::safeguards::{Safeguard, SafeguardKind};
 
 use super::follow_checks::{Follower, HealthCheckMonitor};
 use super::process_monitor::ProcessMonitor;
@@ -137,6 +139,25 @@ impl TrackWatcher {
     pub fn with_ability(&self, instance: &str, tracked: Tracked) -> Tracked {
         let Some(assessment) = self.checks.assessment(instance) else { return tracked };
         Tracked { ability: assessment.ability, is_unchecked: assessment.is_unchecked, ..tracked }
+    }
+
+    /// Returns true if a running tcpcheck reports a healthy server behind the VIPs of an instance.
+    pub fn is_serving(&self, instance: &str) -> bool {
+        self.checks.assessment(instance).is_some_and(|assessment| assessment.is_serving)
+    }
+
+    /// Records the first and the latest of the consecutive messages in which another director has reported that.
+    pub fn set_serving_peer(&mut self, instance: &str, reports: Option<RangeInclusive<Time>>) {
+        self.checks.set_serving_peer(instance, reports);
+    }
+
+    /// Returns whether the health checks decide the priority of an instance, and why not.
+    pub fn checks_safeguard(&self, instance: &str) -> Safeguard {
+        let kind = SafeguardKind::FollowChecks;
+        let Some(assessment) = self.checks.assessment(instance) else {
+            return kind.off("--no-follow-checks");
+        };
+        assessment.obstacle.map_or(kind.active(), |obstacle| kind.inactive(obstacle))
     }
 
     /// Returns true if keepalived would not run this script's program.

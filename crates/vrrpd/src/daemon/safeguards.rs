@@ -1,0 +1,50 @@
+//! Applies the defaults of `--vip` as their conditions come and go.
+
+use lvs_core::time::Time;
+use lvs_protocol::safeguards::Safeguard;
+
+use super::Daemon;
+use crate::config::{Balanced, Choice, ConfigSource};
+use crate::instance::Instance;
+use crate::peers::ImpliedSync;
+
+impl<S: ConfigSource> Daemon<S> {
+    pub(super) fn start_implied_sync(&mut self, choice: Choice) {
+        let Some(Instance { spec, .. }) = self.instances.first_mut() else { return };
+        let sync = ImpliedSync::start(choice, spec, self.reconciler.owned_sync_daemons(), &self.network.host);
+        spec.sync_daemon = sync.daemon(spec);
+        self.implied_sync = Some(sync);
+    }
+
+    pub(super) fn tick_safeguards(&mut self, now: Time) {
+        let (Some(sync), Some(instance)) = (&mut self.implied_sync, self.instances.first_mut()) else {
+            return;
+        };
+        if sync.deadline().is_some_and(|due| due <= now) {
+            sync.tick(&instance.spec, self.reconciler.owned_sync_daemons(), &self.network.host, now);
+            let daemon = sync.daemon(&instance.spec);
+            if daemon != instance.spec.sync_daemon && !self.process.stopping {
+                log::info!("{}", sync.safeguard());
+                instance.spec.sync_daemon = daemon;
+                self.handover.configure(None, Balanced::default(), &self.instances);
+                self.update_sync_daemons();
+            }
+        }
+
+        if self.is_cut_off(0) != self.instances[0].router.tracked().is_cut_off {
+            self.update_tracked(0, now);
+        }
+    }
+
+    /// Returns true if a master must lose against any other. A keepalived.conf keeps VRRP's own election.
+    pub(super) fn is_cut_off(&self, at: usize) -> bool {
+        self.implied_sync.is_some() && self.split_brain.is_isolated(&self.instances[at])
+    }
+
+    pub(super) fn safeguards(&self) -> Vec<Safeguard> {
+        let (Some(sync), Some(instance)) = (&self.implied_sync, self.instances.first()) else {
+            return Vec::new();
+        };
+        vec![sync.safeguard(), self.watch.checks_safeguard(&instance.spec.name)]
+    }
+}

@@ -1,0 +1,49 @@
+//! Reads what the kernel balances, for the defaults of `--vip`.
+
+use std::collections::BTreeSet;
+use std::io::{BufRead, BufReader};
+use std::net::IpAddr;
+
+use lvs_core::addr::Family;
+use lvs_core::ipvs::proc_ip_vs::{self, Line};
+use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::sys::file;
+
+/// What the kernel's table means for one instance.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Balancing {
+    /// True if a service is on a VIP, or has a firewall mark and therefore may be.
+    pub has_service: bool,
+    /// True if this host is a real server of a service on a VIP.
+    pub has_local_server: bool,
+    /// True if any service has a server of the other address family. The kernel cannot add one beside a sync daemon.
+    pub has_mixed_families: bool,
+}
+
+impl Balancing {
+    /// Reads the whole table, without loading IPVS. `local` are the host's own addresses.
+    pub fn read(vips: &BTreeSet<IpAddr>, local: &BTreeSet<IpAddr>) -> Self {
+        let Ok(table) = file::open(proc_ip_vs::PATH) else { return Self::default() };
+        Self::of(BufReader::new(table).lines().map_while(Result::ok), vips, local)
+    }
+
+    fn of(lines: impl Iterator<Item = String>, vips: &BTreeSet<IpAddr>, local: &BTreeSet<IpAddr>) -> Self {
+        let (mut found, mut service) = (Self::default(), None);
+        for line in lines {
+            match (proc_ip_vs::parse(&line), service) {
+                (Some(Line::Service(name)), _) => service = Some(name),
+                (Some(Line::Server(server, ..)), Some(name)) => match name.key(&server) {
+                    ServiceKey::Mark { .. } => found.has_service = true,
+                    ServiceKey::Addr { vip, .. } => {
+                        let is_ours = vips.contains(&vip.addr);
+                        found.has_service |= is_ours;
+                        found.has_local_server |= is_ours && local.contains(&server.addr);
+                        found.has_mixed_families |= Family::of(vip.addr) != Family::of(server.addr);
+                    }
+                },
+                _ => {}
+            }
+        }
+        found
+    }
+}
