@@ -99,18 +99,11 @@ pub(crate) fn text(report: &Report) -> String {
         });
         list(&mut lines, &notes, |note| format!("note: {} ({})", note.cause, note.fix));
     }
-    if report.problems.is_empty() {
-        let has_sync =
-            report.director.iter().flat_map(|director| &director.config).any(|config| config.sync.is_some());
-        let crash = report.crash.as_ref().filter(|crash| has_sync || crash.connections_survive == Some(true));
-        for (event, survival) in
-            [("a planned failover", report.planned_failover.as_ref()), ("a crash", crash)]
-        {
-            let Some(Survival { connections_survive, reason }) = survival else { continue };
-            let answer =
-                connections_survive.map_or("unconfirmed", |survive| if survive { "yes" } else { "no" });
-            lines.push(format!("Open connections survive {event}: {answer}, {reason}"));
-        }
+    let planned = report.planned_failover.as_ref().filter(|_| report.problems.is_empty());
+    for (event, survival) in [("a planned failover", planned), ("a crash", report.crash.as_ref())] {
+        let Some(Survival { connections_survive, reason }) = survival else { continue };
+        let answer = connections_survive.map_or("unconfirmed", |survive| if survive { "yes" } else { "no" });
+        lines.push(format!("Open connections survive {event}: {answer}, {reason}"));
     }
     lines.into_iter().map(|line| plain(line) + "\n").collect()
 }

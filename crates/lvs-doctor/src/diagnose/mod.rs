@@ -3,6 +3,7 @@
 mod fixes;
 mod host;
 mod roles;
+mod safeguards;
 mod services;
 mod vrrp;
 

@@ -90,6 +90,7 @@ fn diagnose_director(evidence: &Evidence, max_release: Duration, found: &mut Pro
     other_directors::diagnose(evidence, found);
     // The table and the probes skip what the health checks have already reported.
     health_checks::diagnose(evidence, found);
+    super::safeguards::diagnose(evidence, found);
     ipvs_table::diagnose(evidence, found);
     diagnose_kernel_settings(&evidence.ipvs, &evidence.network, &evidence.config, found);
     reverse_path::diagnose(&evidence.network, found);

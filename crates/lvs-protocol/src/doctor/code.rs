@@ -72,6 +72,8 @@ codes! {
     QuorumLost, NoUsableServer => "clients are refused, or get the sorry server";
     NoServer, NoService => "clients sent to this real server fail";
     ServerKept => "clients sent to this real server fail, unless its check is wrong";
+    CertificateExpired => "clients that verify the certificate fail";
+    SafeguardOff, Unchecked => "some faults cost more clients than they need to";
     FailOpen => "clients fail if one real server cannot carry the whole load";
     CheckWithoutService => "a real server that would fail this check keeps its clients";
     ServerDown, ServerSuspected => "the other real servers carry its load";

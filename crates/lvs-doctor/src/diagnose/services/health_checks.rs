@@ -182,7 +182,10 @@ pub(super) fn rejected_check<'a>(config: &'a Configuration, server: &Subject) ->
 
 /// Returns true if a real server is known to have no check. Only the daemon knows those that its options define.
 pub(super) fn is_unchecked(evidence: &Evidence, server: &Subject) -> bool {
-    let mut with_checks = evidence.daemons.checked_servers().filter(|checked| !checked.checks.is_empty());
+    let mut with_checks = evidence
+        .daemons
+        .checked_servers()
+        .filter(|checked| checked.checks.iter().any(|check| !check.is_host_only));
     evidence.config.is_file_read
         && evidence.config.checks_of(server).is_empty()
         && !with_checks.any(|checked| checked.address.parse().is_ok_and(|at| server.is_server(at)))

@@ -3,13 +3,14 @@
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::Protocol;
 use lvs_protocol::checksums::Part;
+use lvs_protocol::safeguards::SafeguardKind;
 use lvs_protocol::vrrpd::{HandoverState, State, SyncState};
 
 use crate::config_summary::Service;
 use crate::diagnose::fixes;
 use crate::diagnose::services::client_path::{Blocked, FirstPacket};
 use crate::evidence::{Configuration, Daemons, Evidence, Ipvs};
-use crate::report::Severity::Warning;
+use crate::report::Severity::{Note, Warning};
 use crate::report::{Code, Problems, Survival};
 
 const NO_SUCCESSOR: &str = "there may be no director that can take over";
@@ -36,9 +37,11 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
         found.add(Warning, Code::SyncDown, "lvs_sync_daemon", &cause, &fix);
     } else if sync.state == SyncState::Unconfirmed && !evidence.daemons.is_failing_over() {
         let fix = "on the other director: lvs-doctor  # the network must pass the sync port, UDP 8848";
+        // With --vip, a single director or one beside keepalived has sync without having asked for it.
+        let severity = if status.safeguards.is_empty() || sync.has_had_peer { Warning } else { Note };
         if is_alone(&evidence.daemons) {
             found.add(
-                Warning,
+                severity,
                 Code::SyncUnconfirmed,
                 "lvs_sync_daemon",
                 &format!("{NO_SUCCESSOR}; {cause}"),
@@ -48,7 +51,7 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
                 "if this director fails, the service may stop, or lose its open connections",
             );
         } else {
-            found.add(Warning, Code::SyncUnconfirmed, "lvs_sync_daemon", &cause, fix);
+            found.add(severity, Code::SyncUnconfirmed, "lvs_sync_daemon", &cause, fix);
         }
     }
 }
@@ -141,6 +144,9 @@ pub(in crate::diagnose) fn crash(config: &Configuration, daemons: &Daemons, ipvs
         return None;
     }
     let sync = daemons.vrrp.get().and_then(|status| status.connection_sync.as_ref());
+    let safeguards = daemons.vrrp.get().into_iter().flat_map(|status| &status.safeguards);
+    let obstacle =
+        safeguards.filter(|one| one.name == SafeguardKind::SyncConnections).map(ToString::to_string).next();
     let is_stateless = |service: &Service| {
         let is_consistent = service.keywords.get("lb_algo").is_some_and(|scheduler| scheduler == "mh");
         is_consistent && service.servers.values().all(|server| server.method != "NAT")
@@ -153,7 +159,9 @@ pub(in crate::diagnose) fn crash(config: &Configuration, daemons: &Daemons, ipvs
         }
         Some(sync) => ((sync.state == SyncState::Down).then_some(false), sync.detail.as_str()),
         None if setup.sync.is_some() => (None, "connection sync is configured, but no backup confirms it"),
-        None if config.has_vrrp_options => (Some(false), "that takes vrrpd --sync-connections"),
+        None if config.has_vrrp_options => {
+            (Some(false), obstacle.as_deref().unwrap_or("vrrpd does not synchronize them"))
+        }
         None => (Some(false), "that takes lvs_sync_daemon in global_defs"),
     };
     if let (Some(true), Some(doubt)) = (connections_survive, doubt_about_takeover(daemons)) {
