@@ -48,21 +48,21 @@ pub(super) fn plan<'s>(servers: impl Iterator<Item = &'s Server> + Clone, host: 
     let mut situation = Situation {
         now,
         sticky_clients: StickyClients::Move,
-        borrows_template: false,
+        enables_template: false,
         has_sticky_suspect: servers.clone().any(is_sticky_suspect),
         flush_end: flushes.then_some(host.flush_end),
     };
     let closed = |situation| servers.clone().filter(move |s| entry(s, situation) == Entry::Closed);
 
     // The template sysctl is out of the question while it would move clients that must stay.
-    let has_keeper =
-        host.has_other_keeper || closed(situation).any(|s| s.is_keeping() && s.clients.has_sticky_clients);
-    let may_borrow = host.template == Control::Ours && !has_keeper;
-    if !may_borrow && host.template != Control::On {
+    let has_clients_that_must_stay = host.has_foreign_sticky_clients
+        || closed(situation).any(|s| s.must_keep_clients() && s.clients.has_sticky_clients);
+    let may_enable_template = host.template == Control::Ours && !has_clients_that_must_stay;
+    if !may_enable_template && host.template != Control::On {
         situation.sticky_clients = StickyClients::Stay;
     }
-    let template = may_borrow && closed(situation).any(|s| s.is_leaving(now));
-    situation.borrows_template = template;
+    let template = may_enable_template && closed(situation).any(|s| s.is_leaving(now));
+    situation.enables_template = template;
 
     // Without the other sysctl, a client that reuses the port of a closed connection returns to a server with weight 0.
     let is_updated_here = |s: &Server| host.has_command && s.state.drain == Some(Drain::Move);

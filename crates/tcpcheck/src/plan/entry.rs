@@ -28,7 +28,7 @@ pub(super) struct Situation {
     /// What the sticky clients of a leaving server would do at weight 0.
     pub sticky_clients: StickyClients,
     /// True if the daemon turns `expire_quiescent_template` on, which would move the clients of a mere suspect too.
-    pub borrows_template: bool,
+    pub enables_template: bool,
     /// True if a persistent service has a suspect, which that sysctl keeps in service.
     pub has_sticky_suspect: bool,
     /// Set if a removal drops the server's entries at once: when the kernel has finished that for the last one.
@@ -45,7 +45,7 @@ pub(super) fn entry(server: &Server, situation: Situation) -> Entry {
         (Some(_), _) if server.is_sticky_move() => moved_server_stays(server, situation),
         (Some(_), _) => true,
         (None, Health::Replaced) => server.inhibits,
-        (None, Health::Suspect) if situation.borrows_template && server.service.is_persistent() => {
+        (None, Health::Suspect) if situation.enables_template && server.service.is_persistent() => {
             return Entry::Serving;
         }
         (None, Health::Up) if server.state.has_weight => return Entry::Serving,

@@ -119,7 +119,7 @@ impl Server {
     }
 
     /// Returns true if its sticky clients must stay with it while it has weight 0.
-    pub(super) fn is_keeping(&self) -> bool {
+    pub(super) fn must_keep_clients(&self) -> bool {
         let keeps = match self.state.health {
             Health::Up | Health::Replaced => true,
             Health::Suspect => false,
@@ -165,7 +165,7 @@ pub(crate) struct Host {
     /// True while a roll or an evacuation runs here.
     pub has_command: bool,
     /// True if another program has given weight 0 to a server with sticky clients.
-    pub has_other_keeper: bool,
+    pub has_foreign_sticky_clients: bool,
     /// True if `expire_nodest_conn` makes the kernel drop the entries of a removed server at once, as since Linux 5.9.
     pub can_flush: bool,
     /// Until then, the kernel may still be dropping the entries of the last removal.

@@ -36,7 +36,7 @@ pub(crate) struct Planner {
     changed: BTreeSet<u32>,
     gone: BTreeSet<ServiceKey>,
     /// What the last reading of all persistent services has shown. `None` while no server needs that.
-    has_other_keeper: Option<bool>,
+    has_foreign_sticky_clients: Option<bool>,
     has_built: bool,
     next_poll: Option<Time>,
     next_timer: Option<Time>,
@@ -106,7 +106,8 @@ impl Planner {
             }
         }
         reads.services.extend(self.expiring(now));
-        reads.all_persistent = self.has_leaving_server(now) && (is_poll || self.has_other_keeper.is_none());
+        reads.all_persistent =
+            self.has_leaving_server(now) && (is_poll || self.has_foreign_sticky_clients.is_none());
         reads
     }
 
@@ -128,14 +129,16 @@ impl Planner {
     ) -> (SysctlPlan, Vec<String>) {
         self.servers.record_clients(&observed.listings);
         if reads.all_persistent {
-            let has_keeper = self.keepers(&observed.listings).any(|(_, watched)| watched.is_none());
-            self.has_other_keeper = Some(has_keeper);
+            let is_found = self
+                .servers_whose_clients_must_stay(&observed.listings)
+                .any(|(_, watched)| watched.is_none());
+            self.has_foreign_sticky_clients = Some(is_found);
         }
 
         let host = Host {
             moves_clients: self.moves_clients,
             has_command: self.moves.has_command,
-            has_other_keeper: self.has_other_keeper == Some(true),
+            has_foreign_sticky_clients: self.has_foreign_sticky_clients == Some(true),
             ..observed.host
         };
         let plan = plan(self.facts(), host, now);
@@ -157,7 +160,7 @@ impl Planner {
         notes.retain(|line| seen.insert(line.clone()));
 
         if !self.has_leaving_server(now) {
-            self.has_other_keeper = None;
+            self.has_foreign_sticky_clients = None;
         }
         self.schedule(plan.poll, observed, now);
         (plan.sysctls, notes)
@@ -173,22 +176,24 @@ impl Planner {
     }
 
     /// Iterates over the servers with weight 0 whose sticky clients must stay. Those of other programs are not watched.
-    fn keepers<'a>(&'a self, listings: &'a Listings) -> impl Iterator<Item = (EntryId, Option<&'a Watched>)> {
+    fn servers_whose_clients_must_stay<'a>(
+        &'a self,
+        listings: &'a Listings,
+    ) -> impl Iterator<Item = (EntryId, Option<&'a Watched>)> {
         let all = listings.iter().flat_map(|(key, servers)| servers.iter().map(move |found| (key, found)));
         let sticky = all.filter(|(_, found)| found.server.weight == 0 && found.clients.has_sticky_clients);
         sticky.filter_map(|(key, found)| {
             let watched = self.servers.of(key).iter().find(|server| server.endpoint == found.endpoint);
             // An entry that is about to get its weight back is no longer watched either.
-            let is_keeping = watched.map_or(!found.is_own_zero, |server| server.facts.is_keeping());
-            is_keeping.then_some(((*key, found.endpoint), watched))
+            let must_stay = watched.map_or(!found.is_own_zero, |server| server.facts.must_keep_clients());
+            must_stay.then_some(((*key, found.endpoint), watched))
         })
     }
 
     /// Returns a server whose sticky clients would move together with those of `servers`. `listings` has all persistent services.
     pub(crate) fn bystander(&self, servers: &[Drained], listings: &Listings) -> Option<EntryId> {
         let is_named = |endpoint: Endpoint| servers.iter().any(|server| server.selects(endpoint));
-        let mut keepers = self.keepers(listings);
-        keepers
+        self.servers_whose_clients_must_stay(listings)
             .find(|(_, watched)| !watched.is_some_and(|server| is_named(server.configured)))
             .map(|(id, _)| id)
     }

@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn the_neighbors_in_the_kernels_list_borrow_the_weight() {
+    fn the_neighbors_in_the_kernels_list_take_over_the_weight() {
         for (listed, expected) in [
             (&[3, 2, 1][..], [0, 19, 10]),
             (&[], [0, 19, 10]),

@@ -347,7 +347,7 @@ fn where_the_daemon_does_not_decide_a_sysctl() {
         server(STICKY, Down, Some(Move)),
     ];
 
-    for (nodest, template, has_other_keeper, row) in [
+    for (nodest, template, has_foreign_sticky_clients, row) in [
         //                   down  sticky: down  roll  roll, down
         (Ours, Ours, false, "0N            0NT   0NT   0NT"),
         (Ours, Ours, true,  "0N            -     0N    -  "),
@@ -357,8 +357,9 @@ fn where_the_daemon_does_not_decide_a_sysctl() {
         (On,   Ours, false, "0             0T    0T    0T "),
         (Off,  Ours, false, "0             0T    0T    0T "),
     ] {
-        assert_row(&format!("{nodest:?}, {template:?}, {has_other_keeper}"), row, &columns, |server| {
-            cell(&[server], Host { nodest, template, has_other_keeper, ..host(&[server]) })
+        let name = format!("{nodest:?}, {template:?}, {has_foreign_sticky_clients}");
+        assert_row(&name, row, &columns, |server| {
+            cell(&[server], Host { nodest, template, has_foreign_sticky_clients, ..host(&[server]) })
         });
     }
 }

@@ -54,7 +54,7 @@ impl Command {
                 });
                 ("evacuation", is_unhealthy || (is_sticky && is_in_the_way))
             }
-            Self::Roll => ("roll", is_unhealthy || has_keeper_beside_roll(ledger, began)),
+            Self::Roll => ("roll", is_unhealthy || has_clients_that_must_stay(ledger, began)),
             // vrrpd(8), release: the other director must be able to take over.
             Self::Release => ("release", had(&[State::NoServer], None)),
         };
@@ -64,14 +64,14 @@ impl Command {
 }
 
 /// Returns true if a server with weight 0 may have had sticky clients that must stay. A roll then refuses its next server.
-fn has_keeper_beside_roll(ledger: &Ledger, began: Seconds) -> bool {
+fn has_clients_that_must_stay(ledger: &Ledger, began: Seconds) -> bool {
     let states = [State::Zero, State::Drained, State::OtherZero];
-    let is_keeper = |zero: &Span| {
+    let must_stay = |zero: &Span| {
         // Without shared drains, the server of a failed roll has a plain drain on the other director.
         let has_plain_drain = !ledger.site.shares_drains() && ledger.holds(&[State::LeftByRoll], zero.server);
         zero.state != State::Drained || has_plain_drain || !ledger.holds(&[State::Moved], zero.server)
     };
-    ledger.site.is_on("sticky") && ledger.between(&states, None, (began - 1.0, ledger.now)).any(is_keeper)
+    ledger.site.is_on("sticky") && ledger.between(&states, None, (began - 1.0, ledger.now)).any(must_stay)
 }
 
 /// Checks a sysctl after all faults and jobs have ended.

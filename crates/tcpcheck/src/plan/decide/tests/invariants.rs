@@ -84,7 +84,10 @@ fn check(servers: &[Server], host: Host) -> Result<(), &'static str> {
     let uses_nodest = sysctls.nodest || sysctls.resets_removed;
     require(!uses_nodest || host.nodest == Control::Ours, "only a sysctl of the daemon is set")?;
     require(!sysctls.template || host.template == Control::Ours, "only a sysctl of the daemon is set")?;
-    require(!sysctls.template || !host.has_other_keeper, "another program's sticky clients are not moved")?;
+    require(
+        !sysctls.template || !host.has_foreign_sticky_clients,
+        "another program's sticky clients are not moved",
+    )?;
     require(!sysctls.nodest || closed().next().is_some(), "no sysctl is on in a healthy cluster")?;
 
     let is_leaving = |s: &Server| s.service.is_persistent() && (s.state.health == Down || is_moved(s));
@@ -122,7 +125,7 @@ fn hosts(servers: &[Server]) -> impl Iterator<Item = Host> {
     let others = [Control::On, Control::Off].into_iter().flat_map(move |control| {
         [Host { template: control, ..usual }, Host { nodest: control, can_flush: false, ..usual }]
     });
-    [usual, Host { has_other_keeper: true, ..usual }].into_iter().chain(others)
+    [usual, Host { has_foreign_sticky_clients: true, ..usual }].into_iter().chain(others)
 }
 
 #[test]
