@@ -65,7 +65,8 @@ pub(super) fn plan<'s>(servers: impl Iterator<Item = &'s Server> + Clone, host: 
     situation.enables_template = template;
 
     // Without the other sysctl, a client that reuses the port of a closed connection returns to a server with weight 0.
-    let is_updated_here = |s: &Server| host.has_command && s.state.drain == Some(Drain::Move);
+    let is_updated_here =
+        |s: &Server| host.has_command && matches!(s.state.drain, Some(Drain::Rolling | Drain::Evacuating));
     let nodest = resets_removed && closed(situation).any(|s| s.clients.has_connections || is_updated_here(s));
 
     let interval = |s: &Server| {

@@ -58,7 +58,7 @@ pub(super) fn entry(server: &Server, situation: Situation) -> Entry {
 fn failed_server_stays(server: &Server, situation: Situation) -> bool {
     let Server { service, policy, inhibits, is_listed, .. } = *server;
     let is_rolled = match server.state.drain {
-        Some(Drain::Move) => true,
+        Some(Drain::Rolling) => true,
         Some(Drain::Stopped) => !service.is_persistent(),
         _ => false,
     };
@@ -73,7 +73,7 @@ fn failed_server_stays(server: &Server, situation: Situation) -> bool {
     let cause = policy.cause(situation.sticky_clients);
     let may_close = inhibits || (policy.quiesces() && service.suffices_for(cause));
     // A drained server may be finishing its requests too, but a sticky one would need a sysctl for all that time.
-    let is_drained = matches!(server.state.drain, Some(Drain::Keep | Drain::Move | Drain::Stopped));
+    let is_drained = !matches!(server.state.drain, None | Some(Drain::Evacuated));
     let has_no_timer = is_drained && (inhibits || !service.is_persistent());
     let keeps_connections = is_listed && (has_no_timer || server.has_time_left(situation.now));
     may_close && (policy.reset_after.is_none() || keeps_connections)

@@ -34,8 +34,10 @@ pub(crate) enum Health {
 pub(crate) enum Drain {
     /// A plain drain, which leaves it its clients.
     Keep,
-    /// A roll or an evacuation, which sends returning clients elsewhere.
-    Move,
+    /// A running roll, which sends returning clients elsewhere, and expects the checks to fail during the update.
+    Rolling,
+    /// A running evacuation, which also sends them elsewhere. A failure is as real as after a plain drain.
+    Evacuating,
     /// A roll whose command has ended without resuming the server.
     Stopped,
     /// A finished evacuation, in a service where weight 0 holds no client.
@@ -96,7 +98,8 @@ pub(crate) struct Server {
 impl Server {
     /// Returns true if a roll or an evacuation has drained the server, and its service has persistence.
     pub(super) fn is_sticky_move(&self) -> bool {
-        self.service.is_persistent() && matches!(self.state.drain, Some(Drain::Move | Drain::Stopped))
+        self.service.is_persistent()
+            && matches!(self.state.drain, Some(Drain::Rolling | Drain::Evacuating | Drain::Stopped))
     }
 
     /// Returns when the server's time at weight 0 ends, if it has a limit.
@@ -131,8 +134,8 @@ impl Server {
     /// Returns true if the server has failed while its own weight is 0, as during a reboot that a script has prepared.
     pub(super) fn awaits_script(&self) -> bool {
         let is_idle = self.state.health == Health::Down && !self.state.has_weight;
-        let is_moved = matches!(self.state.drain, Some(Drain::Move | Drain::Stopped));
-        is_idle && self.is_editable && self.service.has_fallback() && !is_moved
+        let is_rolled = matches!(self.state.drain, Some(Drain::Rolling | Drain::Stopped));
+        is_idle && self.is_editable && self.service.has_fallback() && !is_rolled
     }
 
     /// Returns for how long the server has been in its state.

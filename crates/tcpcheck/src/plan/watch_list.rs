@@ -157,8 +157,10 @@ fn state(monitor: &Monitor, id: ServerId, config: &RealServer, moves: &Moves) ->
             Drain::Evacuated
         } else if drains.is_rolled(endpoint) && selects(&moves.stopped, endpoint) {
             Drain::Stopped
-        } else if drains.is_rolled(endpoint) || selects(&moves.evacuating, endpoint) {
-            Drain::Move
+        } else if drains.is_rolled(endpoint) {
+            Drain::Rolling
+        } else if selects(&moves.evacuating, endpoint) {
+            Drain::Evacuating
         } else {
             Drain::Keep
         }

@@ -11,7 +11,7 @@ use lvs_core::ipvs::table::{Protocol, ServiceKey};
 use super::*;
 use crate::config::options::FailurePolicy;
 use crate::config::zero_weight::ZeroWeight;
-use crate::plan::facts::Drain::{Evacuated, Keep, Move, Out, Stopped};
+use crate::plan::facts::Drain::{Evacuated, Evacuating, Keep, Out, Rolling, Stopped};
 use crate::plan::facts::Health::{Down, Replaced, Suspect, Up};
 use crate::plan::facts::{Clients, State};
 
@@ -93,7 +93,7 @@ fn without_weight(server: Server) -> Server {
 
 /// Returns a host with Linux 5.9 or later, on which the daemon may change both sysctls.
 fn host(servers: &[Server]) -> Host {
-    let has_command = servers.iter().any(|server| server.state.drain == Some(Move));
+    let has_command = servers.iter().any(|server| matches!(server.state.drain, Some(Rolling | Evacuating)));
     Host {
         nodest: Control::Ours,
         template: Control::Ours,
@@ -172,8 +172,8 @@ fn with_reset_after() {
         (Replaced, Some(Keep),      Always, "0N   0N   0N   0N   0N    0N   0N   0N   0N "),
         (Down,     Some(Keep),      Before, "0N   0N   -    -    -     0NT  0NT  -    -  "),
         (Down,     Some(Keep),      After,  "0N   0N   -    -    -     -    -    -    -  "),
-        (Up,       Some(Move),      Always, "0N   0N   0N   0N   0N    0NT  0NT  0NT  0NT"),
-        (Down,     Some(Move),      Always, "0N   0N   0N   -    0N    0NT  0NT  -    0NT"),
+        (Up,       Some(Rolling),   Always, "0N   0N   0N   0N   0N    0NT  0NT  0NT  0NT"),
+        (Down,     Some(Rolling),   Always, "0N   0N   0N   -    0N    0NT  0NT  -    0NT"),
         (Up,       Some(Stopped),   Before, "0N   0N   0N   0N   0N    0NT  0NT  0NT  0NT"),
         (Up,       Some(Stopped),   After,  "0N   0N   0N   0N   0N    0NT  0NT  -    0NT"),
         (Down,     Some(Stopped),   Before, "0N   0N   0N   -    0N    0NT  0NT  -    -  "),
@@ -196,7 +196,7 @@ fn without_any_client() {
         (Down,     None,            Before, "0    0    -    -    -     0T   0T   -    -  "),
         (Down,     None,            After,  "-    -    -    -    -     -    -    -    -  "),
         (Up,       Some(Keep),      Always, "0    0    0    0    0     0    0    0    0  "),
-        (Up,       Some(Move),      Always, "0N   0N   0N   0N   0N    0NT  0NT  0NT  0NT"),
+        (Up,       Some(Rolling),   Always, "0N   0N   0N   0N   0N    0NT  0NT  0NT  0NT"),
         (Up,       Some(Stopped),   Always, "0    0    0    0    0     -    -    -    -  "),
     ]);
 }
@@ -219,7 +219,7 @@ fn with_a_time_of_0() {
         (Down,     None,            Always, "-    -    -    -    -     -    -    -    -  "),
         (Up,       Some(Keep),      Always, "0N   0N   0N   0N   0N    0N   0N   0N   0N "),
         (Down,     Some(Keep),      Always, "-    0N   -    -    -     -    -    -    -  "),
-        (Down,     Some(Move),      Always, "0N   0N   0N   -    0N    0NT  0NT  -    0NT"),
+        (Down,     Some(Rolling),   Always, "0N   0N   0N   -    0N    0NT  0NT  -    0NT"),
     ]);
 }
 
@@ -234,13 +234,29 @@ fn without_reset_after_only_rolls_need_sysctls() {
         (Down,     None,            Always, "-    -    -    -    -     -    -    -    -  "),
         (Up,       Some(Keep),      Always, "0    0    0    0    0     0    0    0    0  "),
         (Down,     Some(Keep),      Always, "-    0    -    -    -     -    -    -    -  "),
-        (Up,       Some(Move),      Always, "0N   0N   0N   0N   0N    0NT  0NT  0NT  0NT"),
-        (Down,     Some(Move),      Always, "0N   0N   0N   -    0N    0NT  0NT  -    0NT"),
+        (Up,       Some(Rolling),   Always, "0N   0N   0N   0N   0N    0NT  0NT  0NT  0NT"),
+        (Down,     Some(Rolling),   Always, "0N   0N   0N   -    0N    0NT  0NT  -    0NT"),
         (Up,       Some(Stopped),   Before, "0    0    0    0    0     0NT  0NT  0NT  0NT"),
         (Up,       Some(Evacuated), Always, "0    0    .    .    0     .    .    .    .  "),
         (Down,     Some(Evacuated), Always, "-    0    .    .    -     .    .    .    .  "),
         (Up,       Some(Out),       Always, "-    -    -    -    -     -    -    -    -  "),
     ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn failed_server_leaves_during_an_evacuation_as_after_a_plain_drain() {
+    assert_table(|server| server, &[
+        //                                    tcp  sh   dh   udp  mark  tcp  sh   udp  mark
+        (Up,       Some(Evacuating), Always, "0N   0N   .    0N   0N    0NT  0NT  0NT  0NT"),
+        (Down,     Some(Evacuating), Before, "0N   0N   .    -    -     0NT  0NT  -    -  "),
+        (Down,     Some(Evacuating), After,  "0N   0N   .    -    -     -    -    -    -  "),
+    ]);
+    for policy in [AT_ONCE, NEVER] {
+        assert_table(|server| Server { policy, ..server }, &[
+            (Down, Some(Evacuating), Always, "-    0N   .    -    -     -    -    -    -  "),
+        ]);
+    }
 }
 
 #[test]
@@ -280,7 +296,7 @@ fn failed_server_that_has_been_removed_stays_out() {
         (Up,       Some(Keep),      Always, "0    0    0    0    0     0    0    0    0  "),
         (Down,     None,            Always, "-    -    -    -    -     -    -    -    -  "),
         (Down,     Some(Keep),      Always, "-    -    -    -    -     -    -    -    -  "),
-        (Down,     Some(Move),      Always, "-    -    -    -    -     -    -    -    -  "),
+        (Down,     Some(Rolling),   Always, "-    -    -    -    -     -    -    -    -  "),
     ]);
 }
 
@@ -310,9 +326,9 @@ fn beside_another_sticky_server() {
     let idle = Clients { has_sticky_clients: true, ..Clients::default() };
     let columns = [
         sticky(Down, None),
-        sticky(Up, Some(Move)),
-        with_clients(sticky(Up, Some(Move)), idle),
-        sticky(Down, Some(Move)),
+        sticky(Up, Some(Rolling)),
+        with_clients(sticky(Up, Some(Rolling)), idle),
+        sticky(Down, Some(Rolling)),
         with_clients(sticky(Up, Some(Stopped)), idle),
     ];
     let inhibited = Server { inhibits: true, ..sticky(Down, None) };
@@ -321,7 +337,7 @@ fn beside_another_sticky_server() {
         //                                                                down  roll  idle  roll, idle,
         //                                                                            roll  down  stopped
         ("down",                 sticky(Down, None),                     "00NT  00NT  00NT  00NT  00NT"),
-        ("in a roll",            sticky(Up, Some(Move)),                 "00NT  00NT  00NT  00NT  00NT"),
+        ("in a roll",            sticky(Up, Some(Rolling)),                 "00NT  00NT  00NT  00NT  00NT"),
         ("suspect",              sticky(Suspect, None),                  "0WNT  0WNT  0WNT  0WNT  -0N "),
         ("drained",              sticky(Up, Some(Keep)),                 "-0N   00N   -0N   -0N   -0N "),
         ("weight 0",             without_weight(sticky(Up, None)),       "-0N   00N   -0N   -0N   -0N "),
@@ -343,8 +359,8 @@ fn where_the_daemon_does_not_decide_a_sysctl() {
     let columns = [
         server(TCP, Down, None),
         server(STICKY, Down, None),
-        server(STICKY, Up, Some(Move)),
-        server(STICKY, Down, Some(Move)),
+        server(STICKY, Up, Some(Rolling)),
+        server(STICKY, Down, Some(Rolling)),
     ];
 
     for (nodest, template, has_foreign_sticky_clients, row) in [
@@ -367,7 +383,7 @@ fn where_the_daemon_does_not_decide_a_sysctl() {
 #[test]
 fn removals_reset_connections_only_with_a_time_or_in_a_roll() {
     for (policy, drain, expected) in
-        [(RESET, None, true), (AT_ONCE, None, true), (NEVER, None, false), (NEVER, Some(Move), true)]
+        [(RESET, None, true), (AT_ONCE, None, true), (NEVER, None, false), (NEVER, Some(Rolling), true)]
     {
         let servers = [Server { policy, ..server(TCP, Down, drain) }];
         let sysctls = plan(servers.iter(), host(&servers), now()).sysctls;

@@ -117,6 +117,17 @@ fn timer_runs_for_an_evacuated_or_sticky_server_but_not_in_a_roll() {
 }
 
 #[test]
+fn timer_runs_for_a_sticky_server_during_its_evacuation() {
+    let mut director = after_failure(STICKY, reset_after(30));
+    director.cycle.moves.has_command = true;
+    director.cycle.moves.evacuating.insert(Drained::Host([10, 0, 0, 1].into()));
+    director.play(Step::Drain(1, Some(DrainMode::Graceful)), None);
+
+    assert_eq!(weights_after(&mut director, 29), IDLE);
+    assert_eq!(weights_after(&mut director, 1), REMOVED);
+}
+
+#[test]
 fn sticky_server_leaves_early_if_its_clients_cannot_be_moved() {
     for (inhibit, expected) in [("", REMOVED), ("inhibit_on_failure", IDLE)] {
         let mut director = after_failure(&format!("{STICKY}\n{inhibit}"), reset_after(30));

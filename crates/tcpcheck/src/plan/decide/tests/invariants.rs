@@ -15,7 +15,7 @@ fn vary<T: Copy, V: Copy>(items: Vec<T>, values: &[V], with: impl Fn(T, V) -> T)
 fn all_states(kind: Kind) -> Vec<Server> {
     let mut servers = vec![server(kind, Suspect, None)];
     for health in [Up, Replaced, Down] {
-        let drains = [None, Some(Keep), Some(Move), Some(Stopped), Some(Out)];
+        let drains = [None, Some(Keep), Some(Rolling), Some(Evacuating), Some(Stopped), Some(Out)];
         servers.extend(drains.map(|drain| server(kind, health, drain)));
         servers.push(without_weight(server(kind, health, None)));
         servers.extend((!kind.is_persistent).then(|| server(kind, health, Some(Evacuated))));
@@ -32,7 +32,7 @@ fn all_states(kind: Kind) -> Vec<Server> {
 }
 
 fn is_moved(server: &Server) -> bool {
-    matches!(server.state.drain, Some(Move | Stopped))
+    matches!(server.state.drain, Some(Rolling | Evacuating | Stopped))
 }
 
 /// Checks the promises about the entry of one server.
