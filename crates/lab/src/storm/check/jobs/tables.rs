@@ -92,6 +92,11 @@ pub(crate) fn check_history(ledger: &Ledger, tables: [&KernelTable; 2]) -> Vec<V
         }
         for service in ledger.site.services() {
             let [first, second] = tables.map(|table| table.get(&service)?.get(&server).copied());
+            let has_no_weight = first.unwrap_or(0) == 0 && second.unwrap_or(0) == 0;
+            if has_no_weight && is_evacuated_on_one_director(ledger, server, service) {
+                continue;
+            }
+
             let subject = if ledger.holds(&[State::Drained], Some(server)) {
                 "a drained server"
             } else if ledger.holds(&[State::Zero], Some(server)) {
@@ -106,6 +111,15 @@ pub(crate) fn check_history(ledger: &Ledger, tables: [&KernelTable; 2]) -> Vec<V
         }
     }
     found
+}
+
+/// tcpcheck(8), "Failed or killed rolls": a server that has left its persistent services "then counts as evacuated; without
+/// --share-drains, only on this director". An evacuation removes it from the services with persistence or UDP.
+fn is_evacuated_on_one_director(ledger: &Ledger, server: Server, service: Service) -> bool {
+    ledger.site.is_on("sticky")
+        && !ledger.site.shares_drains()
+        && ledger.holds(&[State::LeftByRoll], Some(server))
+        && matches!(service, Service::Sticky | Service::Udp)
 }
 
 fn entry(server: Server, weight: Option<u32>) -> String {

@@ -203,6 +203,20 @@ fn tables_may_differ_only_while_a_timer_runs() {
 }
 
 #[test]
+fn failed_roll_may_remove_its_server_on_one_director_only_without_shared_drains() {
+    for (settings, state, weight, may_differ) in [
+        ("share-drains=0", State::LeftByRoll, 0, true),
+        ("share-drains=0", State::LeftByRoll, 1, false),
+        ("share-drains=0", State::Drained, 0, false),
+        ("share-drains=1", State::LeftByRoll, 0, false),
+    ] {
+        let ledger = ledger_of(settings, &[(state, Some(S1), 100.0, FOREVER)]);
+        let tables = [&table_with(&ledger, None), &table_with(&ledger, Some(weight))];
+        assert_eq!(check_history(&ledger, tables).is_empty(), may_differ, "{settings}, {state:?}, {weight}");
+    }
+}
+
+#[test]
 fn evacuation_may_be_refused_only_for_another_server_with_weight_0() {
     for (drained, may_fail) in [(S2, true), (S1, false)] {
         let ledger = ledger(&[(State::Drained, Some(drained), 100.0, FOREVER)]);
