@@ -45,6 +45,8 @@ pub(super) struct Deleted {
     noticed: Option<Series>,
     /// The servers whose connections end at their next packets, with the time at which the last one expires.
     expiring: BTreeMap<EntryId, Time>,
+    /// The same for the services that the admin has deleted. Nothing flushes those, so idle ones survive if that is undone.
+    retired: BTreeMap<EntryId, Time>,
     held_until: Option<Time>,
 }
 
@@ -78,9 +80,15 @@ impl Deleted {
         self.expiring.extend(servers.into_iter().map(|id| (id, end)));
     }
 
+    /// Like [`Self::expire`], for the servers of a service that the daemon will not restore.
+    pub(super) fn retire(&mut self, servers: impl IntoIterator<Item = EntryId>, end: Time) {
+        self.retired.extend(servers.into_iter().map(|id| (id, end)));
+    }
+
     /// Records that the kernel has dropped the connections of all missing servers.
     pub(super) fn record_flush(&mut self, now: Time) {
         self.expiring.clear();
+        self.retired.clear();
         self.hold(now + HOLD_TIME);
     }
 
@@ -93,6 +101,7 @@ impl Deleted {
     pub(super) fn advance(&mut self, is_listed: impl Fn(&EntryId) -> bool, now: Time) -> Vec<EntryId> {
         self.waiting.retain(|id| !is_listed(id));
         self.expiring.retain(|id, end| !is_listed(id) && now < *end);
+        self.retired.retain(|id, end| !is_listed(id) && now < *end);
         self.held_until.take_if(|end| *end <= now);
 
         let has_ended =
@@ -102,9 +111,9 @@ impl Deleted {
 
     /// Returns true if the sysctl must be on.
     ///
-    /// A missing service has nowhere to send its clients, and its idle connections survive if the admin restores it.
+    /// A service that is only missing until the next resync does not need it, so that its connections survive.
     pub(super) fn must_end(&self, has_service: impl Fn(&EntryId) -> bool) -> bool {
-        self.held_until.is_some() || self.expiring.keys().any(has_service)
+        self.held_until.is_some() || !self.retired.is_empty() || self.expiring.keys().any(has_service)
     }
 
     pub(super) fn expiring(&self) -> impl Iterator<Item = EntryId> + Clone {
@@ -113,13 +122,13 @@ impl Deleted {
 
     /// Iterates over all missing servers that may have connections.
     pub(super) fn servers(&self) -> impl Iterator<Item = EntryId> + Clone {
-        self.waiting.iter().copied().chain(self.expiring())
+        self.waiting.iter().copied().chain(self.expiring()).chain(self.retired.keys().copied())
     }
 
     /// Returns the first time after `now` at which the sysctl may change.
     pub(super) fn deadline(&self, now: Time) -> Option<Time> {
         let [announced, noticed] = [self.announced, self.noticed].map(|series| series.map(Series::end));
-        let last_expiry = self.expiring.values().max().copied();
+        let last_expiry = self.expiring.values().chain(self.retired.values()).max().copied();
         earliest([announced.filter(|end| now < *end), noticed, self.held_until, last_expiry])
     }
 }
@@ -218,6 +227,18 @@ mod tests {
 
         assert_eq!((deleted.must_end(|_| true), deleted.deadline(at(10))), (true, Some(at(13))));
         deleted.advance(|_| false, at(13));
+        assert!(!deleted.must_end(|_| true));
+    }
+
+    #[test]
+    fn deleted_service_needs_the_sysctl_without_a_flush_until_it_returns() {
+        let id = (lvs_core::ipvs::table::ServiceKey::tcp([10, 0, 0, 9], 80), "10.0.0.1:80".parse().unwrap());
+        let mut deleted = Deleted::default();
+        deleted.retire([id], Time::ZERO + Duration::from_secs(900));
+        assert!(deleted.must_end(|_| false));
+        assert_eq!(deleted.expiring().next(), None);
+
+        deleted.advance(|_| true, Time::ZERO);
         assert!(!deleted.must_end(|_| true));
     }
 }

@@ -3,13 +3,14 @@
 //! The value [`BORROWED`] is the only record. Several daemons can share a namespace, so each one writes 0 only at its start
 //! and when its own need ends, and turns a sysctl on again for as long as it needs it.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::plan::Op;
-use lvs_core::ipvs::table::{Forward, Server, Table, Tunnel};
+use lvs_core::ipvs::table::{Forward, Server, ServiceKey, Table, Tunnel};
 use lvs_core::sys::file::Open;
 use lvs_core::sys::kernel_version::KernelVersion;
 use lvs_core::sys::netlink::ipvs::Client;
@@ -216,12 +217,23 @@ impl Sysctls {
         }
     }
 
-    /// The last step, when the kernel has `table`.
-    pub(super) fn after_write(&mut self, plan: SysctlPlan, client: &mut Client, table: &Table, now: Time) {
+    /// The last step, when the kernel has `table`. `own` are the configured services.
+    pub(super) fn after_write(
+        &mut self,
+        plan: SysctlPlan,
+        client: &mut Client,
+        table: &Table,
+        own: &BTreeSet<ServiceKey>,
+        now: Time,
+    ) {
         self.plan = plan;
         let overdue = self.deleted.advance(|id| lists(table, id), now);
         if !overdue.is_empty() {
-            self.deleted.expire(overdue, now + lifetime(client));
+            let (expiring, retired): (Vec<_>, Vec<_>) =
+                overdue.into_iter().partition(|(key, _)| own.contains(key));
+            let end = now + lifetime(client);
+            self.deleted.expire(expiring, end);
+            self.deleted.retire(retired, end);
         }
 
         let has_service = |(key, _): &EntryId| table.services.contains_key(key);

@@ -361,7 +361,7 @@ impl Kernel {
         }
 
         let Reconciler { ipvs: client, mirror, .. } = &mut self.reconciler;
-        self.sysctls.after_write(plan, client, mirror, now);
+        self.sysctls.after_write(plan, client, mirror, &self.own, now);
         if std::mem::take(&mut self.has_other_servers) {
             self.sysctls.save(self.own.iter().flat_map(|key| servers_of(mirror, *key)));
         }
