@@ -7,6 +7,8 @@ use lvs_core::sys::clock::sleep;
 use lvs_core::sys::process::thread;
 use lvs_protocol::tcpcheck::{Client, Drained};
 
+use super::confirmation::overlap;
+
 /// A roll sets this variable to the current server for its update command.
 pub(super) const IN_ROLL: &str = "TCPCHECK_IN_ROLL";
 
@@ -20,7 +22,8 @@ pub(super) fn is_in_roll() -> bool {
 
 /// Returns true if a drain of `servers` belongs to a roll. One that names the roll's own server takes that from it instead.
 pub(super) fn joins_roll(servers: &[Drained]) -> bool {
-    std::env::var(IN_ROLL).is_ok_and(|own| servers.iter().all(|server| server.to_string() != own))
+    let own = std::env::var(IN_ROLL).ok().and_then(|own| own.parse().ok());
+    own.is_some_and(|own| !servers.iter().any(|server| overlap(*server, own)))
 }
 
 /// Begins the evacuation of `servers`, or a roll if there are none. Fails if another such command is running.

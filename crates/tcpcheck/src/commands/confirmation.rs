@@ -119,7 +119,7 @@ impl Spread {
 }
 
 /// A command for a host also changes the entries of its ports, and that of a host covers them.
-fn overlap(one: Drained, other: Drained) -> bool {
+pub(super) fn overlap(one: Drained, other: Drained) -> bool {
     match (one, other) {
         (Drained::Server(_), Drained::Server(_)) => one == other,
         _ => one.address() == other.address(),

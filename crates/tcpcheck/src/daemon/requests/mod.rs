@@ -8,7 +8,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::time::Time;
 use lvs_protocol::options_file::Scope;
-use lvs_protocol::tcpcheck::{Request, RequestError, Status, encode_response};
+use lvs_protocol::tcpcheck::{DrainMode, Request, RequestError, Status, encode_response};
 
 use super::Daemon;
 use crate::compat::snmp_tables::{self, Counters};
@@ -97,6 +97,11 @@ impl Daemon {
                 String::new()
             }
             Request::Typed(op) => self.handle_reported_edit(&op, now) + "\n",
+            // A job that an update command has started may outlast the roll.
+            Request::JoinRoll { servers, require_quorum } if !self.rolls.is_running() => {
+                let drain = Request::Drain { servers, mode: DrainMode::Graceful, require_quorum };
+                self.change_drains(line, &DrainRequest::of(monitor, drain)?, now)?
+            }
             drain => self.change_drains(line, &DrainRequest::of(monitor, drain)?, now)?,
         }))
     }
