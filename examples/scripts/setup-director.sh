@@ -4,22 +4,20 @@
 # VRRP password, first write it to /etc/lvs/password.
 # Without a priority, the directors are twins: one that returns leaves the VIP
 # where it is. Otherwise, the one with the highest priority takes the VIP.
-# --fail-open selects "--timeout 1s --fail-open" instead of --share-drains. It
-# is for servers that limit their queues, and never for a database.
+# --fail-open adds the options "--timeout 1s --fail-open". It is for servers
+# that limit their queues, and never for a database.
 # Existing rules and options are kept, so a second run changes only the
 # interface and the priority.
 set -euo pipefail
 usage='usage: setup-director.sh [--fail-open] INTERFACE [PRIORITY]'
 fail_open=
-on_failure=--share-drains
 if [ "${1-}" = --fail-open ]; then
   fail_open=yes
-  on_failure='--timeout 1s --fail-open'
   shift
 fi
 interface=${1:?$usage} priority=${2-}
 vip=192.168.15.111
-checks="--check https://$vip/healthz --via vip --interval 1s $on_failure"
+checks="--check https://$vip/healthz${fail_open:+ --timeout 1s --fail-open}"
 rules="-A -t $vip:443 -s rr
 -a -t $vip:443 -r 192.168.15.109:443 -g -w 1
 -a -t $vip:443 -r 192.168.15.110:443 -g -w 1"
@@ -64,13 +62,7 @@ if ! assigns TCPCHECK_OPTIONS; then
   append "TCPCHECK_OPTIONS=\"--rules /etc/lvs/rules $checks\""
 fi
 if ! assigns VRRPD_OPTIONS; then
-  vrrp="--interface $interface --vrid 51"
-  if [ "$priority" ]; then
-    vrrp+=" --priority $priority --vip $vip"
-  else
-    vrrp+=" --vip $vip --nopreempt"
-  fi
-  vrrp+=' --follow-checks --sync-connections'
+  vrrp="--interface $interface --vrid 51${priority:+ --priority $priority} --vip $vip"
   [ ! -e /etc/lvs/password ] || vrrp+=' --password-file /etc/lvs/password'
   append "VRRPD_OPTIONS=\"$vrrp\""
 fi
