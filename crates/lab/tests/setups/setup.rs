@@ -10,7 +10,7 @@ use lab::fixtures::manual::{between, block};
 use lab::fixtures::programs;
 use lab::fixtures::readme_setup::{
     FAIL_OPEN_OPTIONS, FAST_SERVICE, RULES_FILE, SHARE_OPTION, STICKY_OPTION, fast_options, fast_tuning,
-    readme_options, replace_reset_option,
+    readme_options, with_check_options,
 };
 
 const DEFAULT_TIMEOUT_SECONDS: usize = 3;
@@ -146,7 +146,7 @@ impl Setup {
         let twins = Self::twins();
         Self {
             name: "fail_open",
-            tcpcheck_options: replace_reset_option(&twins.tcpcheck_options, FAIL_OPEN_OPTIONS),
+            tcpcheck_options: with_check_options(&twins.tcpcheck_options, FAIL_OPEN_OPTIONS),
             ..twins
         }
     }

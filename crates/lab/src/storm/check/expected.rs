@@ -49,7 +49,7 @@ pub(super) enum ManualChange {
     Deleted,
 }
 
-/// The expected state of one director. A reboot resets it.
+/// The expected state of one director. A reboot resets it, except for the drains of a rules file.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Orders {
     pub(super) released: [Allowed<bool>; 3],
@@ -211,7 +211,19 @@ impl Expected {
     }
 
     pub(crate) fn reboot(&mut self, director: Director) {
-        self.orders[director as usize] = Orders::default();
+        let before = std::mem::take(&mut self.orders[director as usize]);
+        if self.settings.layout() == Layout::Rules {
+            let orders = &mut self.orders[director as usize];
+            orders.drained = before.drained;
+            // A drained server may be down at the boot.
+            orders.may_have_failed_before_drain =
+                orders.drained.each_ref().map(|modes| *modes != Allowed::default());
+            // A boot forgets the drain of a server that the rules lack.
+            let configured = self.settings.configured_servers();
+            for &server in Server::ALL.iter().filter(|server| !configured.contains(server)) {
+                orders.drained[server as usize].update(None, Outcome::Unknown);
+            }
+        }
         if !self.settings.shares_drains() {
             return;
         }

@@ -6,14 +6,15 @@ use std::net::SocketAddr;
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
 
-use super::settings::{EVEN, FIXED, Knob, knob};
+use super::settings::{EVEN, FIXED, Knob, RARELY, knob};
 use super::topology::{MAIN_PORT, OTHER_PORT, SECOND_PORT, UDP_PORT};
-use super::{Instance, Layout, Server, Settings, keywords};
+use super::{Director, Instance, Layout, Server, Settings, keywords};
 
 const MOSTLY: &[&str] = &["0", "1", "1", "1", "1"];
 const SELDOM: &[&str] = &["0", "0", "0", "0", "0", "1"];
 
-/// The settings that only these sites have. They also use `layout`, `has.s3`, `udp`, `hash`, `sync` and `nopreempt`.
+/// The settings that only these sites have. They also use `layout`, `has.s3`, `udp`, `hash`, `sync`, `nopreempt` and
+/// `keepalived`.
 pub(super) const JOB_KNOBS: &[Knob] = &[
     // The schedule consists of jobs.
     knob("jobs", EVEN, FIXED),
@@ -23,9 +24,9 @@ pub(super) const JOB_KNOBS: &[Knob] = &[
     knob("other-service", SELDOM, FIXED),
     // A second VIP has a service, and either no instance, or one whose master is d2.
     knob("second-vip", &["none", "none", "none", "none", "none", "none", "unused", "crossed"], FIXED),
-    knob("interval", &["6", "1"], FIXED),
+    knob("interval", &["6", "1", "default", "default"], FIXED),
     knob("health-page", MOSTLY, FIXED),
-    knob("via-vip", EVEN, FIXED),
+    knob("via-vip", MOSTLY, FIXED),
     knob("reset-after", &["none", "30", "30", "30", "30", "30", "0"], FIXED),
     knob("share-drains", MOSTLY, FIXED),
     knob("follow-checks", MOSTLY, FIXED),
@@ -41,6 +42,14 @@ pub(super) const TIMING_KNOBS: &[Knob] = &[
     knob("own-reset", &["same", "0", "0", "30"], FIXED),
     // The services that have `--suspect-after`.
     knob("suspect-after", &["none", "none", "all", "all", "plain"], FIXED),
+];
+
+/// The settings that change which options a site with a rules file has.
+pub(super) const OPTION_KNOBS: &[Knob] = &[
+    // The options also name the safeguards that are on by default, as in the README of release 0.9.0.
+    knob("explicit", RARELY, FIXED),
+    // The UDP service has no `--check`, so tcpcheck only looks for the hosts of its servers.
+    knob("udp-unchecked", SELDOM, FIXED),
 ];
 
 /// The timing of one service's checks. All times are in seconds.
@@ -159,14 +168,38 @@ impl JobSite {
         self.0.text("hash") == "sh"
     }
 
-    /// The timing of the services that have no settings of their own.
-    pub(crate) fn common_timing(&self) -> Timing {
-        let reset_after = self.0.text("reset-after").parse().ok();
-        Timing { interval: self.0.get("interval"), timeout: 3, retries: 2, reset_after }
+    /// Returns true if the director runs keepalived in place of vrrpd.
+    pub(crate) fn runs_keepalived(&self, director: Director) -> bool {
+        self.has_rules() && self.0.runs_keepalived(director)
+    }
+
+    /// Returns true if an option must name a safeguard that is on.
+    pub(crate) fn is_explicit(&self) -> bool {
+        self.is_on("explicit") || !self.has_rules()
+    }
+
+    /// The check interval that the admin gives to all services.
+    pub(crate) fn interval(&self) -> Option<u32> {
+        self.0.text("interval").parse().ok().or(self.is_explicit().then_some(1))
+    }
+
+    /// The reset time of the services that have none of their own.
+    pub(crate) fn reset_after(&self) -> Option<u32> {
+        self.0.text("reset-after").parse().ok()
+    }
+
+    /// The timing that a service has without settings of its own. The interval is that of its slowest check.
+    pub(crate) fn common_timing(&self, service: Service) -> Timing {
+        Timing {
+            interval: self.interval().unwrap_or(if self.detects_hangs(service) { 1 } else { 6 }),
+            timeout: if self.has_rules() && service.is_persistent() { 5 } else { 3 },
+            retries: 2,
+            reset_after: self.reset_after(),
+        }
     }
 
     pub(crate) fn timing(&self, service: Service) -> Timing {
-        let common = self.common_timing();
+        let common = self.common_timing(service);
         if self.0.text("own-service").parse() != Ok(service) {
             return common;
         }
@@ -192,17 +225,23 @@ impl JobSite {
     }
 
     pub(crate) fn has_reset_after(&self) -> bool {
-        self.common_timing().reset_after.is_some()
+        self.reset_after().is_some()
     }
 
     /// Returns true if the service's check sends a request. One that only connects passes while the application hangs.
     pub(crate) fn detects_hangs(&self, service: Service) -> bool {
         match service {
             Service::Plain => self.is_on("health-page"),
-            Service::Udp => self.is_on("health-page") || self.has_rules(),
+            Service::Udp if self.has_rules() => self.detects_crashes(service),
+            Service::Udp => self.is_on("health-page"),
             Service::Second => self.is_on("health-page") && !self.has_rules(),
             Service::Sticky | Service::Other => false,
         }
+    }
+
+    /// Returns true if the service's check reaches the application, and not only its host.
+    pub(crate) fn detects_crashes(&self, service: Service) -> bool {
+        service != Service::Udp || !self.has_rules() || !self.is_on("udp-unchecked")
     }
 
     /// Returns true if `--suspect-after` covers the plain service.
@@ -210,8 +249,9 @@ impl JobSite {
         self.0.text("suspect-after") != "none"
     }
 
+    /// Returns true if a drain reaches the other director. keepalived does not pass it on.
     pub(crate) fn shares_drains(&self) -> bool {
-        self.is_on("share-drains") && self.has_reset_after()
+        self.is_on("share-drains") && self.has_reset_after() && !self.runs_keepalived(Director::D2)
     }
 
     /// The [`Timing::settling_time`] of the slowest service.

@@ -8,7 +8,7 @@ use std::str::FromStr;
 use lvs_core::addr::{Endpoint, Family, Prefix};
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey, Tunnel};
 
-use super::job_site::{JOB_KNOBS, TIMING_KNOBS};
+use super::job_site::{JOB_KNOBS, OPTION_KNOBS, TIMING_KNOBS};
 use super::site::SITE_KNOBS;
 use super::topology::{MAIN_PORT, MOVING_VIP, SECOND_PORT, UDP_PORT};
 use super::{Director, Instance, Node, ParseError, Program, Server, keywords};
@@ -94,7 +94,7 @@ pub(super) const KNOBS: &[Knob] = &[
     knob("keepalived", RARELY, FIXED),
     // The schedule has no faults, so no request may fail.
     knob("planned", RARELY, FIXED),
-    // The directors have the options that the README recommends, without priorities.
+    // As in the README, the directors rely on the defaults and have no priorities.
     knob("twins", &["0", "1", "1"], FIXED),
     knob("priority.d1", PRIORITIES, VRRPD),
     knob("priority.d2", PRIORITIES, VRRPD),
@@ -144,7 +144,7 @@ pub(super) const KNOBS: &[Knob] = &[
 ];
 
 pub(super) fn all_knobs() -> impl Iterator<Item = &'static Knob> {
-    KNOBS.iter().chain(SITE_KNOBS).chain(JOB_KNOBS).chain(TIMING_KNOBS)
+    KNOBS.iter().chain(SITE_KNOBS).chain(JOB_KNOBS).chain(TIMING_KNOBS).chain(OPTION_KNOBS)
 }
 
 /// One setting with a valid value, written as `name=value`.
@@ -352,7 +352,7 @@ impl Settings {
         self.layout() == Layout::Rules && !self.is_on("fail-open")
     }
 
-    /// Returns true if tcpcheck has `--share-drains`, which needs resets.
+    /// Returns true if the directors share their drains, which needs resets.
     pub(crate) fn shares_drains(&self) -> bool {
         self.has_reset_after()
     }

@@ -8,6 +8,7 @@ use lvs_core::addr::Family;
 
 use super::client::{self, Traffic};
 use super::director::DirectorHost;
+use super::disk::Disk;
 use super::journal::Journal;
 use super::network::{Network, route_via};
 use super::observe;
@@ -57,7 +58,7 @@ impl Cluster {
             let servers = settings.servers().iter().map(|server| Node::Server(*server));
             servers.chain([Node::Sorry]).for_each(|node| cluster.boot_server(node));
         }
-        settings.directors().iter().for_each(|director| cluster.boot_director(*director));
+        settings.directors().iter().for_each(|director| cluster.boot_director(*director, &Disk::default()));
         cluster
     }
 
@@ -81,9 +82,10 @@ impl Cluster {
         self.start_service(node);
     }
 
-    pub(super) fn boot_director(&mut self, id: Director) {
+    pub(super) fn boot_director(&mut self, id: Director, disk: &Disk) {
         let (node, settings) = (Node::Director(id), self.expected.settings.clone());
         let host = self.network.boot(node);
+        disk.mount(&host);
         let mut director = DirectorHost::new(id, host.clone(), &settings, &self.journal);
         self.hosts.insert(node, host);
         if settings

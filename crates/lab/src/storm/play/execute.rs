@@ -4,6 +4,7 @@ use lvs_core::addr::Family;
 
 use super::Cluster;
 use super::director::DirectorHost;
+use super::disk::Disk;
 use super::network::set_link;
 use super::process::Loaded;
 use crate::storm::check::Outcome;
@@ -184,11 +185,12 @@ impl Cluster {
                 self.network.replug(node, &self.hosts[&node]);
             }
             HostOp::Reboot => {
+                let disk = Disk::read(&self.hosts[&node]);
                 self.evacuations.reboot(director);
                 self.directors.remove(&director).into_iter().for_each(DirectorHost::power_off);
                 self.services.remove(&node);
                 self.expected.reboot(director);
-                self.boot_director(director);
+                self.boot_director(director, &disk);
             }
         }
     }

@@ -7,6 +7,7 @@ mod client;
 mod cluster;
 mod control;
 mod director;
+mod disk;
 mod doctor;
 mod execute;
 mod jobs;

@@ -61,6 +61,7 @@ impl Failure {
         let is_explained = outages.any(|outage| outage.start > self.since - self.patience(ledger))
             || (!ledger.site.detects_hangs(self.service)
                 && ledger.held_since(&[State::Hung], self.server, self.since))
+            || self.unchecked_until(ledger).is_some()
             || ledger.held_since(&causes, self.server, period.0)
             || (suffers_from_rolls && ledger.held_since(&[State::Roll], None, period.0));
         Invariant::Lossless.require(is_explained, || format!("{} failed without a fault", self.client()))
@@ -86,6 +87,12 @@ impl Failure {
             && hangs.any(|hang| {
                 ledger.between(&[State::Off], hang.server, (hang.start, hang.end)).next().is_some()
             })
+    }
+
+    /// tcpcheck(8): a server without a check stays in service while its host answers. Returns the end of the last such fault.
+    fn unchecked_until(&self, ledger: &Ledger) -> Option<Seconds> {
+        let ends = ledger.application_faults(self.server, (self.since, ledger.now)).map(|fault| fault.end);
+        ends.reduce(Seconds::max).filter(|_| !ledger.site.detects_crashes(self.service))
     }
 
     fn patience(&self, ledger: &Ledger) -> Seconds {
@@ -118,7 +125,7 @@ impl Failure {
         let period = (self.since, ledger.now);
         let ends = ledger.between(&delays, self.server, period).map(|span| span.end);
         let faults = ledger.between(&[State::Outage, State::Cut], self.server, period).map(|span| span.start);
-        let start = ends.chain(faults).fold(self.since, Seconds::max);
+        let start = ends.chain(faults).chain(self.unchecked_until(ledger)).fold(self.since, Seconds::max);
         let backoff = if has_capped_backoff || self.kind != ClientKind::Pool { 0.0 } else { 120.0 };
 
         Invariant::Stranded.require(ledger.now - start <= self.patience(ledger) + backoff, || {

@@ -155,6 +155,18 @@ impl Ledger {
         self.between(&[State::Hung], span.server, period).any(|hang| (hang.start, hang.end) == period)
     }
 
+    /// Returns the faults in a period during which the server's host has stayed on the network.
+    pub(super) fn application_faults(
+        &self,
+        server: Option<Server>,
+        period: (Seconds, Seconds),
+    ) -> impl Iterator<Item = &Span> {
+        self.between(&[State::Down], server, period).filter(|fault| {
+            let period = (fault.start, fault.end);
+            !self.between(&[State::Off], fault.server, period).any(|off| (off.start, off.end) == period)
+        })
+    }
+
     /// Returns the hang that lasts now, if nothing else has held on the site for `quiet_time` before it, or since.
     pub(super) fn lone_hang(&self, quiet_time: Seconds) -> Option<&Span> {
         let hang = self.between(&[State::Hung], None, (self.now, self.now)).next()?;

@@ -123,6 +123,25 @@ fn each_service_is_judged_by_its_own_times() {
 }
 
 #[test]
+fn default_times_depend_on_the_check_and_on_persistence() {
+    let site = ledger_of("interval=default health-page=1", &[]).site;
+    let times = |service| (site.timing(service).interval, site.timing(service).timeout);
+    assert_eq!([Service::Plain, Service::Second, Service::Sticky].map(times), [(1, 3), (6, 3), (6, 5)]);
+}
+
+#[test]
+fn unchecked_service_may_keep_a_crashed_server_but_not_a_lost_host() {
+    let [down, outage, off] =
+        [State::Down, State::Outage, State::Off].map(|state| (state, Some(S1), 100.0, FOREVER));
+    let failure = Failure { kind: ClientKind::Proxy, service: Service::Udp, server: None, since: 101.0 };
+    let is_stranded =
+        |settings, entries: &[Entry]| failure.check_duration(&ledger_of(settings, entries), true).is_some();
+    assert!(!is_stranded("udp-unchecked=1", &[down, outage]));
+    assert!(is_stranded("udp-unchecked=1", &[down, outage, off]));
+    assert!(is_stranded("udp-unchecked=0", &[down, outage]));
+}
+
+#[test]
 fn detected_hang_excuses_only_a_stranded_pool_and_no_sticky_move() {
     let is_stranded = |kind, settings| {
         let failure = Failure { kind, ..pool_failure(101.0) };

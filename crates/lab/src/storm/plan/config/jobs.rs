@@ -8,6 +8,8 @@ use crate::storm::plan::{Director, Instance, JobSite, Node, Program, Server, Ser
 
 /// The persistence timeout in seconds. It is longer than any schedule.
 const PERSISTENCE_TIMEOUT: u32 = 3600;
+/// The seconds of `--reset-after` with a rules file.
+const DEFAULT_RESET_AFTER: u32 = 30;
 
 pub(crate) fn path(site: &JobSite) -> &'static str {
     if site.has_rules() { "/etc/lvs/rules" } else { "/etc/keepalived/keepalived.conf" }
@@ -18,11 +20,16 @@ pub(crate) fn render(site: &JobSite, director: Director, weights: &Weights) -> S
         return site.services().into_iter().map(|service| rules(site, service, weights)).collect();
     }
 
-    let sync = only_if(site.is_on("sync"), format!("lvs_sync_daemon {NIC} A"));
-    let mut blocks = vec![block("global_defs", [sync]), instance(site, director, Instance::A)];
+    let mut blocks = vec![first_instance(site, director)];
     blocks.push(only_if(site.has_two_masters(), instance(site, director, Instance::B)));
     blocks.extend(site.services().into_iter().map(|service| virtual_server(site, service, weights)));
     lines(blocks)
+}
+
+/// Renders the part of a keepalived.conf that corresponds to vrrpd's options.
+pub(crate) fn first_instance(site: &JobSite, director: Director) -> String {
+    let sync = only_if(site.is_on("sync"), format!("lvs_sync_daemon {NIC} A"));
+    lines(vec![block("global_defs", [sync]), instance(site, director, Instance::A)])
 }
 
 pub(crate) fn rules(site: &JobSite, service: Service, weights: &Weights) -> String {
@@ -47,40 +54,51 @@ pub(crate) fn options(site: &JobSite, director: Director, program: Program) -> S
         (Program::Tcpcheck, true) => check_options(site),
         (Program::Vrrpd, true) => vec![
             format!("--interface {NIC} --vrid 51 --vip {}", Instance::A.vip()),
-            format!("--priority {}", priority(site, director, Instance::A)),
-            only_if(!site.preempts(), "--nopreempt"),
-            only_if(site.is_on("sync"), "--sync-connections"),
+            only_if(site.preempts(), format!("--priority {}", priority(site, director, Instance::A))),
+            only_if(!site.preempts() && site.is_explicit(), "--nopreempt"),
+            safeguard(site, "sync", "--sync-connections", "--no-sync-connections"),
         ],
     };
 
     if program == Program::Vrrpd {
-        options.push(only_if(site.is_on("follow-checks"), "--follow-checks"));
+        options.push(safeguard(site, "follow-checks", "--follow-checks", "--no-follow-checks"));
     } else {
-        options.push(match site.common_timing().reset_after {
-            Some(seconds) => format!("--reset-after {seconds}s"),
+        options.push(match site.reset_after() {
+            Some(seconds) => only_if(
+                site.is_explicit() || seconds != DEFAULT_RESET_AFTER,
+                format!("--reset-after {seconds}s"),
+            ),
             None => only_if(site.has_rules(), "--reset-after never"),
         });
         options.extend(site.services().into_iter().flat_map(|service| own_options(site, service)));
         options.push(suspect_option(site));
-        options.push(only_if(site.shares_drains(), "--share-drains"));
+        let sharing = safeguard(site, "share-drains", "--share-drains", "--no-share-drains");
+        options.push(only_if(site.has_reset_after(), sharing));
     }
     options.retain(|option| !option.is_empty());
     options.join(" ")
 }
 
+/// Returns the option for a setting that is on by default only with a rules file.
+fn safeguard(site: &JobSite, setting: &str, on: &str, off: &str) -> String {
+    if site.is_on(setting) { only_if(site.is_explicit(), on) } else { only_if(site.has_rules(), off) }
+}
+
 fn check_options(site: &JobSite) -> Vec<String> {
     let page = format!("http://{}/healthz", Instance::A.vip());
+    let checks_udp = site.is_on("udp") && site.detects_crashes(Service::Udp);
     vec![
-        format!("--rules {} --interval {}s", path(site), site.common_timing().interval),
+        format!("--rules {}", path(site)),
+        site.interval().map(|seconds| format!("--interval {seconds}s")).unwrap_or_default(),
         only_if(site.is_on("health-page"), format!("--check {}={page}", Service::Plain.address())),
-        only_if(site.is_on("udp"), format!("--check {}=http://:{MAIN_PORT}/healthz", Service::Udp.address())),
-        only_if(site.is_on("via-vip"), "--via vip"),
+        only_if(checks_udp, format!("--check {}=http://:{MAIN_PORT}/healthz", Service::Udp.address())),
+        safeguard(site, "via-vip", "--via vip", "--via rip"),
     ]
 }
 
 /// Returns the options in which a service differs from the others.
 fn own_options(site: &JobSite, service: Service) -> [String; 4] {
-    let (own, common, name) = (site.timing(service), site.common_timing(), service.address());
+    let (own, common, name) = (site.timing(service), site.common_timing(service), service.address());
     [
         only_if(own.interval != common.interval, format!("--interval {name}={}s", own.interval)),
         only_if(own.timeout != common.timeout, format!("--timeout {name}={}s", own.timeout)),
@@ -117,7 +135,7 @@ fn instance(site: &JobSite, director: Director, instance: Instance) -> String {
 fn virtual_server(site: &JobSite, service: Service, weights: &Weights) -> String {
     let (vip, port) = (service.address().ip(), service.address().port());
     let mut body = vec![
-        format!("delay_loop {}", site.common_timing().interval),
+        format!("delay_loop {}", site.common_timing(service).interval),
         format!("protocol {}", if service == Service::Udp { "UDP" } else { "TCP" }),
         format!("lb_kind DR\nlb_algo {}", if site.is_hashed() { "sh\nsh-fallback" } else { "rr" }),
         only_if(service.is_persistent(), format!("persistence_timeout {PERSISTENCE_TIMEOUT}")),

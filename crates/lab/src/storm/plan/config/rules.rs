@@ -32,15 +32,16 @@ pub(super) fn corrupt(text: &str, corruption: Corruption) -> String {
 }
 
 pub(crate) fn vrrpd_options(settings: &Settings, director: Director) -> String {
+    let priority = settings.priority(director, Instance::A);
     format!(
-        "--interface {NIC} --vrid {}{} --vip {}{}{} --follow-checks --sync-connections",
+        "--interface {NIC} --vrid {} --vip {}{}{}{}",
         settings.vrid(Instance::A),
+        Instance::A.vip(),
         only_if(
             !settings.is_on("twins"),
-            format!(" --priority {}", settings.priority(director, Instance::A))
+            format!(" --priority {priority} --follow-checks --sync-connections")
         ),
-        Instance::A.vip(),
-        only_if(!settings.preempts(), " --nopreempt"),
+        only_if(settings.is_on("nopreempt"), " --nopreempt"),
         only_if(settings.is_on("fast-failover"), format!(" {}", fast_options("VRRPD_OPTIONS"))),
     )
 }
@@ -48,9 +49,9 @@ pub(crate) fn vrrpd_options(settings: &Settings, director: Director) -> String {
 pub(crate) fn check_options(settings: &Settings) -> String {
     let without_resets = if settings.is_on("fast-failover") { "--quiescent" } else { "--reset-after never" };
     format!(
-        "{}--interval 1s{}{}",
-        only_if(settings.is_on("twins"), "--via vip "),
+        "{}{}{}",
+        only_if(!settings.is_on("twins"), "--via rip --interval 1s"),
         only_if(!settings.has_reset_after(), format!(" {without_resets} {FAIL_OPEN_OPTIONS}")),
-        only_if(settings.shares_drains(), format!(" {SHARE_OPTION}")),
+        only_if(settings.shares_drains() && !settings.is_on("twins"), format!(" {SHARE_OPTION}")),
     )
 }

@@ -6,9 +6,10 @@
 use std::time::Duration;
 
 use crate::rng::Rng;
-use crate::storm::plan::job_site::{JOB_KNOBS, TIMING_KNOBS};
+use crate::storm::plan::job_site::{JOB_KNOBS, OPTION_KNOBS, TIMING_KNOBS};
 use crate::storm::plan::{
-    Action, Job, JobSite, Place, Program, RollEnd, Schedule, Server, Setting, Settings, Step, Sysctl, Tool,
+    Action, Job, JobSite, Layout, Place, Program, RollEnd, Schedule, Server, Setting, Settings, Step, Sysctl,
+    Tool,
 };
 
 /// Milliseconds between the starts of two incidents.
@@ -21,6 +22,9 @@ const AFTER_A_FAULT: &[u64] = &[4000, 14_000, 18_000, 22_000, 28_000];
 const UNDO_DELAYS: &[u64] = &[3000, 10_000, 30_000, 60_000];
 /// Milliseconds of a fault that is too short for the retries of a check.
 const BRIEF: u64 = 1400;
+/// The settings of a site whose daemons have only `--rules`, `--interface`, `--vrid` and `--vip`.
+const WITHOUT_OPTIONS: &str = "interval=default health-page=0 via-vip=1 reset-after=30 share-drains=1 follow-checks=1 \
+                               sync=1 nopreempt=1 own-service=none suspect-after=none explicit=0 udp-unchecked=1";
 
 /// Returns a schedule with at most this number of incidents, and at least half of it.
 pub(super) fn generate(seed: u64, incidents: usize) -> Schedule {
@@ -40,15 +44,30 @@ pub(super) fn generate(seed: u64, incidents: usize) -> Schedule {
         previous = at;
     }
     let mut schedule = Schedule { settings: timeline.site.0, steps };
-    vary_timing_and_faults(&mut schedule, &mut timeline.rng);
+    vary_options(&mut schedule.settings, &mut timeline.rng);
+    add_hangs(&mut schedule, &mut timeline.rng);
     schedule
 }
 
-/// Chooses the timing of the checks, and turns some lost hosts and crashes into hangs if a health page can show those.
-fn vary_timing_and_faults(schedule: &mut Schedule, rng: &mut Rng) {
-    for knob in TIMING_KNOBS {
-        schedule.settings.set(Setting { knob, value: rng.pick(knob.values) });
+/// Chooses the timing of the checks. Some sites with a rules file lose all options, and some get a keepalived peer.
+fn vary_options(settings: &mut Settings, rng: &mut Rng) {
+    for knob in TIMING_KNOBS.iter().chain(OPTION_KNOBS) {
+        settings.set(Setting { knob, value: rng.pick(knob.values) });
     }
+    if settings.layout() != Layout::Rules {
+        return;
+    }
+
+    // keepalived has no handover, so it needs the connection sync.
+    for (percent, changes) in [(25, WITHOUT_OPTIONS), (15, "keepalived=1 sync=1")] {
+        if rng.percent(percent) {
+            changes.split(' ').for_each(|change| settings.set(change.parse().expect("a valid setting")));
+        }
+    }
+}
+
+/// Turns some lost hosts and crashes into hangs if a health page can show those.
+fn add_hangs(schedule: &mut Schedule, rng: &mut Rng) {
     if !schedule.settings.is_on("health-page") {
         return;
     }

@@ -1,9 +1,10 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::storm::plan::SiteOp;
-use crate::storm::plan::job_site::{JOB_KNOBS, TIMING_KNOBS};
+use crate::storm::plan::config::jobs::options;
+use crate::storm::plan::job_site::{JOB_KNOBS, OPTION_KNOBS, TIMING_KNOBS};
 use crate::storm::plan::site::SITE_KNOBS;
+use crate::storm::plan::{JobSite, SiteOp};
 
 fn schedules(mode: Mode) -> impl Iterator<Item = Schedule> {
     (0..300).map(move |seed| generate(mode, seed, 14))
@@ -90,7 +91,7 @@ fn endurance_rounds_keep_daemons_running_and_restore_the_configuration() {
 #[test]
 fn every_site_and_every_kind_of_job_occurs() {
     let all: Vec<_> = (1..=150).map(|seed| generate(Mode::Jobs, seed, JOB_INCIDENTS)).collect();
-    for knob in JOB_KNOBS.iter().chain(TIMING_KNOBS).filter(|knob| knob.name != "jobs") {
+    for knob in JOB_KNOBS.iter().chain(TIMING_KNOBS).chain(OPTION_KNOBS).filter(|knob| knob.name != "jobs") {
         for value in knob.values {
             assert!(all.iter().any(|s| s.settings.text(knob.name) == *value), "{}={value}", knob.name);
         }
@@ -102,4 +103,28 @@ fn every_site_and_every_kind_of_job_occurs() {
         Vec::from_iter(names).join(" "),
         "apply crash drain edit evacuate hang kill other reboot release restart resume roll save script sysctl vanish"
     );
+}
+
+#[test]
+fn sites_have_no_option_each_way_out_and_a_keepalived_peer() {
+    let sites: Vec<_> =
+        (1..=150).map(|seed| JobSite(generate(Mode::Jobs, seed, JOB_INCIDENTS).settings)).collect();
+    let both = |site| {
+        [Program::Tcpcheck, Program::Vrrpd].map(|program| options(site, Director::D1, program)).join(" ")
+    };
+    let is_bare = |site| both(site) == "--rules /etc/lvs/rules --interface ens192 --vrid 51 --vip 10.0.0.100";
+
+    for has_peer in [false, true] {
+        assert!(sites.iter().any(|site| is_bare(site) && site.runs_keepalived(Director::D2) == has_peer));
+    }
+    for way_out in [
+        "--via rip",
+        "--no-share-drains",
+        "--no-sync-connections",
+        "--no-follow-checks",
+        "--interval 6s",
+        "--reset-after never",
+    ] {
+        assert!(sites.iter().any(|site| both(site).contains(way_out)), "{way_out}");
+    }
 }

@@ -14,10 +14,13 @@ use crate::fixtures::{programs, units};
 use crate::storm::check::jobs::{KernelTable, Ledger, State};
 use crate::storm::plan::config::jobs as config;
 use crate::storm::plan::{Director, Instance, JobSite, Node, Program, Server, Service, Sysctl, Weights};
+use crate::storm::play::disk::{Disk, STATE_DIRECTORY};
 use crate::storm::play::journal::Journal;
 use crate::storm::play::network::{Network, write_sysctls};
 use crate::storm::play::process::Process;
 
+/// The configuration of a keepalived that runs in place of vrrpd.
+const PEER_FILE: &str = "/etc/keepalived/peer.conf";
 const NOBODY: u32 = 65534;
 /// What `User=` and `AmbientCapabilities=` do in a unit.
 const AS_NOBODY: &str = "setpriv --reuid 65534 --regid 65534 --clear-groups \
@@ -35,7 +38,13 @@ pub(super) struct DirectorHost {
 
 impl DirectorHost {
     /// Boots a host with the admin's files and saved sysctls, and starts its daemons.
-    pub(super) fn boot(id: Director, network: &mut Network, ledger: &Ledger, journal: &Journal) -> Self {
+    pub(super) fn boot(
+        id: Director,
+        disk: &Disk,
+        network: &mut Network,
+        ledger: &Ledger,
+        journal: &Journal,
+    ) -> Self {
         let (host, site) = (network.boot(Node::Director(id)), ledger.site.clone());
         for &name in Sysctl::ALL {
             let value = u32::from(ledger.holds(&[State::Set(name)], None));
@@ -44,17 +53,21 @@ impl DirectorHost {
         // When Linux 7.2 reschedules a reused port while it resizes the connection table, the old entry can get the packets
         // and stay. This load factor prevents the resize. Older kernels have neither.
         let _ = host.on_net(|| fs::write("/proc/sys/net/ipv4/vs/conn_lfactor", "8"));
+        disk.mount(&host);
         host.in_mounts(|| {
-            for directory in ["/etc/lvs", "/etc/keepalived", "/run/lvs", "/run/vrrpd"] {
+            for directory in ["/etc/lvs", "/etc/keepalived", "/run/lvs", "/run/vrrpd", STATE_DIRECTORY] {
                 fs::create_dir_all(directory)?;
-                if site.is_on("no-root") && directory.starts_with("/run") {
+                if site.is_on("no-root") && !directory.starts_with("/etc") {
                     chown(directory, Some(NOBODY), Some(NOBODY))?;
                 }
             }
             Ok(())
         });
         host.write(config::path(&site), &config::render(&site, id, &ledger.file));
-        let options = |program| config::options(&site, id, program);
+        if site.runs_keepalived(id) {
+            host.write(PEER_FILE, &config::first_instance(&site, id));
+        }
+        let options = |program| options(&site, id, program);
         units::write_options(&host, &options(Program::Tcpcheck), &options(Program::Vrrpd));
 
         let (ipvs, rtnl) = host.on_net(|| (Client::open(), Rtnl::open()));
@@ -74,9 +87,17 @@ impl DirectorHost {
 
     /// Starts a daemon, and waits until it answers.
     pub(super) fn start(&mut self, program: Program) {
+        if program == Program::Vrrpd && self.site.runs_keepalived(self.id) {
+            let command = format!("keepalived -G -n -l -P -f {PEER_FILE}");
+            let mut process = Process::start("keepalived", &self.host, &[], &[], &command, &self.journal);
+            process.wait_until_logged("Startup complete");
+            self.processes.insert(program, process);
+            return;
+        }
+
         let user = if self.site.is_on("no-root") { AS_NOBODY } else { "" };
         let arguments = if program == Program::Tcpcheck { "watch --ipvs" } else { "" };
-        let (name, options) = (program.to_string(), config::options(&self.site, self.id, program));
+        let (name, options) = (program.to_string(), options(&self.site, self.id, program));
         let command = format!("{user} {} {arguments} {options}", programs::resolve(&name));
 
         let programs = &Program::ALL[program as usize..][..1];
@@ -116,4 +137,17 @@ impl DirectorHost {
             }
         }
     }
+}
+
+/// Returns true if the commands under test have safeguards by default, and keep drains through a reboot.
+pub(super) fn has_safe_defaults() -> bool {
+    programs::offers("tcpcheck watch --help", "--no-share-drains")
+}
+
+/// Returns a daemon's options. A release without those defaults also lacks the options that turn them off.
+fn options(site: &JobSite, id: Director, program: Program) -> String {
+    let (options, has_defaults) = (config::options(site, id, program), has_safe_defaults());
+    let words: Vec<_> =
+        options.split(' ').filter(|word| has_defaults || !word.starts_with("--no-")).collect();
+    words.join(" ")
 }

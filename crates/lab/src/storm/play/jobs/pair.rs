@@ -1,9 +1,11 @@
 //! The jobs that restart, release or reboot a director.
 
+use super::director::has_safe_defaults;
 use super::site::{Lock, Site};
 use super::tasks::until;
 use crate::storm::check::jobs::{Command, Seconds, State};
 use crate::storm::plan::{Director, Place, Program};
+use crate::storm::play::disk::Disk;
 use crate::storm::play::process::Process;
 
 /// The time in which a director that has started or resumed joins the election and the connection sync.
@@ -31,6 +33,10 @@ impl Site {
         let deadline = self.now() + STOP_TIMEOUT;
         until(|| !process.is_running() || self.now() > deadline).await;
         process.reap();
+    }
+
+    fn start(&self, director: Director, program: Program) {
+        self.directors.borrow_mut().get_mut(&director).expect("no reboot during a restart").start(program);
     }
 
     /// tcpcheck(8), "The running table": an edit with the original ipvsadm is adopted only while the daemon runs.
@@ -62,11 +68,7 @@ impl Site {
             } else {
                 self.stop(director, program, Process::terminate).await;
             }
-            self.directors
-                .borrow_mut()
-                .get_mut(&director)
-                .expect("no reboot during a restart")
-                .start(program);
+            self.start(director, program);
             self.sleep(if program == Program::Vrrpd { JOIN_TIME } else { 1.0 }).await;
             self.end(&spans);
         }
@@ -74,6 +76,10 @@ impl Site {
 
     /// doc/operating.md: with sticky sessions, first wait until `vrrpd status` says `in sync`.
     async fn wait_for_sync(&self) {
+        // keepalived confirms nothing.
+        if self.settings.runs_keepalived(Director::D2) {
+            return;
+        }
         let deadline = self.now() + SYNC_TIMEOUT;
         while self.settings.is_on("sync") && self.now() < deadline {
             if self
@@ -93,9 +99,15 @@ impl Site {
             return;
         }
         let (master, spans) = (self.pair()[0], self.begin(&[State::Failover], None));
-        self.run(master, Command::Release, "vrrpd release --require-successor").await;
-        self.sleep(RELEASE_TIME).await;
-        self.run(master, Command::Release, "vrrpd resume").await;
+        if self.settings.runs_keepalived(master) {
+            self.stop(master, Program::Vrrpd, Process::terminate).await;
+            self.sleep(RELEASE_TIME).await;
+            self.start(master, Program::Vrrpd);
+        } else {
+            self.run(master, Command::Release, "vrrpd release --require-successor").await;
+            self.sleep(RELEASE_TIME).await;
+            self.run(master, Command::Release, "vrrpd resume").await;
+        }
         self.sleep(JOIN_TIME).await;
         self.end(&spans);
     }
@@ -116,16 +128,20 @@ impl Site {
             self.stop(backup, program, Process::terminate).await;
         }
         let director = self.directors.borrow_mut().remove(&backup);
+        let disk = director.as_ref().map(|director| Disk::read(&director.host)).unwrap_or_default();
         director.inspect(|director| director.host.power_off());
         self.sleep(REBOOT_TIME).await;
-        self.boot(backup);
+        self.boot(backup, &disk);
 
         for &server in self.settings.servers() {
             // A keepalived.conf cannot save an edit.
             if self.ledger().has_manual_edit(server) {
                 self.set(&[State::Lapsed], server, true);
             }
-            self.repeat_drain(server).await;
+            // With a rules file, drains outlast a reboot.
+            if !self.settings.has_rules() || !has_safe_defaults() {
+                self.repeat_drain(server).await;
+            }
         }
         self.sleep(JOIN_TIME).await;
         self.end(&spans);

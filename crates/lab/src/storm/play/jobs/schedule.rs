@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::clients::Clients;
+use super::director::has_safe_defaults;
 use super::site::{Lock, Site};
 use super::tasks::{self, Task, join, until};
 use super::watch::OBSERVATION_TIME;
@@ -24,6 +25,11 @@ pub(in crate::storm::play) fn play(schedule: &Schedule, journal: &Journal) -> u6
     let mut settings = schedule.settings.clone();
     if !programs::offers("tcpcheck watch --help", "--share-drains") {
         settings.set("share-drains=0".parse().expect("a valid setting"));
+    }
+    if !has_safe_defaults() {
+        for setting in ["explicit=1", "udp-unchecked=0"] {
+            settings.set(setting.parse().expect("a valid setting"));
+        }
     }
     // This option came with the settings per service.
     if !programs::offers("tcpcheck watch --help", "--suspect-after") {

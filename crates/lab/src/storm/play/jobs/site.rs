@@ -14,6 +14,7 @@ use crate::storm::check::jobs::{Command, Ledger, Seconds, SpanId, State};
 use crate::storm::check::{Invariant, Violation};
 use crate::storm::plan::topology::{MAIN_PORT, OTHER_PORT, SECOND_PORT};
 use crate::storm::plan::{Director, Instance, JobSite, Layout, Node, Place, Server, Service};
+use crate::storm::play::disk::Disk;
 use crate::storm::play::journal::Journal;
 use crate::storm::play::network::{Network, write_sysctls};
 use crate::storm::play::responder::Responder;
@@ -101,12 +102,13 @@ impl Site {
             start,
         };
         site.tick();
-        DIRECTORS.into_iter().for_each(|id| site.boot(id));
+        DIRECTORS.into_iter().for_each(|id| site.boot(id, &Disk::default()));
         site
     }
 
-    pub(super) fn boot(&self, id: Director) {
-        let director = DirectorHost::boot(id, &mut self.network.borrow_mut(), &self.ledger(), &self.journal);
+    pub(super) fn boot(&self, id: Director, disk: &Disk) {
+        let director =
+            DirectorHost::boot(id, disk, &mut self.network.borrow_mut(), &self.ledger(), &self.journal);
         add_default_route(&director.host);
         self.directors.borrow_mut().insert(id, director);
     }
