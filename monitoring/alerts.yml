@@ -91,7 +91,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The daemon at {{ $labels.instance }} does not answer"
-          description: "Run `systemctl status vrrpd tcpcheck` there. Without vrrpd, a healthy backup takes over. Without tcpcheck, the VIP stays, and servers that fail keep their clients."
+          description: "Run `systemctl status vrrpd tcpcheck` there. Without vrrpd, a healthy backup takes over. Without tcpcheck, servers that fail keep their clients while this director has the VIP."
       - alert: LvsConnectionTableOverloaded
         expr: >-
           sum by (cluster, instance) (ipvs_server_active_connections + ipvs_server_inactive_connections)

@@ -55,7 +55,7 @@ tests:
           - exp_labels: {severity: critical, job: lvs, instance: "a:9112"}
             exp_annotations:
               summary: "The daemon at a:9112 does not answer"
-              description: "Run `systemctl status vrrpd tcpcheck` there. Without vrrpd, a healthy backup takes over. Without tcpcheck, the VIP stays, and servers that fail keep their clients."
+              description: "Run `systemctl status vrrpd tcpcheck` there. Without vrrpd, a healthy backup takes over. Without tcpcheck, servers that fail keep their clients while this director has the VIP."
       - eval_time: 7m
         alertname: LvsQuorumLost
         exp_alerts:
