@@ -146,6 +146,10 @@ pub(super) fn has_safe_defaults() -> bool {
 
 /// Returns a daemon's options. A release without those defaults also lacks the options that turn them off.
 fn options(site: &JobSite, id: Director, program: Program) -> String {
+    if program == Program::Vrrpd && site.runs_keepalived(id) {
+        return String::new();
+    }
+
     let (options, has_defaults) = (config::options(site, id, program), has_safe_defaults());
     let words: Vec<_> =
         options.split(' ').filter(|word| has_defaults || !word.starts_with("--no-")).collect();
