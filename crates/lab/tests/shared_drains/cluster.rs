@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::Read;
 use std::net::{IpAddr, SocketAddr, TcpStream, UdpSocket};
+use std::path::Path;
 
 use lab::fixtures::readme_setup::{RESET_OPTION, RULES_FILE, SHARE_OPTION};
 use lab::fixtures::units;
@@ -11,7 +12,7 @@ use lab::{Daemon, Host, Lab, Output, RealServer, SECONDS, wait};
 use socket2::Type;
 
 pub(crate) const VIP: &str = "10.0.0.100";
-pub(crate) const ROUTER: &str = "--interface ens192 --vrid 51 --vip 10.0.0.100 --sync-connections";
+pub(crate) const ROUTER: &str = "--interface ens192 --vrid 51 --vip 10.0.0.100";
 pub(crate) const TEMPLATE_SYSCTL: &str = "/proc/sys/net/ipv4/vs/expire_quiescent_template";
 pub(crate) const CONF: &str = "/etc/lvs/vrrp.conf";
 /// The clients are outside the servers' subnet, so that NAT works too.
@@ -33,8 +34,8 @@ impl Files {
         let servers = [1, 2, 3].map(|server| format!("-a {service} -r 10.0.0.{server} {method}\n")).concat();
         Self {
             rules: format!("-A {service} {options}\n{servers}"),
-            tcpcheck: format!("--rules {RULES_FILE} --interval 1s {RESET_OPTION} {SHARE_OPTION}"),
-            vrrpd: format!("{ROUTER} --nopreempt"),
+            tcpcheck: format!("--rules {RULES_FILE} --interval 1s"),
+            vrrpd: ROUTER.to_owned(),
             conf: String::new(),
         }
     }
@@ -47,8 +48,25 @@ impl Files {
         Self::new("-t 10.0.0.100:80", "-s rr -p 3600", "-g")
     }
 
-    pub(crate) fn without_option(&self) -> Self {
-        Self { tcpcheck: self.tcpcheck.replace(SHARE_OPTION, ""), ..self.clone() }
+    /// Adds options for tcpcheck.
+    pub(crate) fn with(&self, options: &str) -> Self {
+        Self { tcpcheck: format!("{} {options}", self.tcpcheck), ..self.clone() }
+    }
+
+    /// Makes the director expect others even if it has never heard of one.
+    pub(crate) fn with_explicit_sharing(&self) -> Self {
+        self.with(SHARE_OPTION)
+    }
+
+    pub(crate) fn without_sharing(&self) -> Self {
+        self.with("--no-share-drains")
+    }
+
+    /// Adds the options without which release 0.9.0 shares neither drains nor connections.
+    pub(crate) fn for_release(&self) -> Self {
+        let reset = if self.tcpcheck.contains("--reset-after") { "" } else { RESET_OPTION };
+        let vrrpd = format!("{} --nopreempt --sync-connections", self.vrrpd);
+        Self { vrrpd, ..self.with(reset).with_explicit_sharing() }
     }
 
     /// Moves vrrpd's configuration to a file with these instances.
@@ -95,7 +113,33 @@ impl Director {
         self
     }
 
-    /// Cuts the power, and boots the host again without starting its daemons.
+    /// Starts the programs in `release` with the arguments of the units of 0.9.0.
+    pub(crate) fn start_released(mut self, release: &Path) -> Self {
+        self.host.ok("mkdir /etc/released");
+        for (unit, arguments) in [("tcpcheck", "watch --ipvs $TCPCHECK_OPTIONS"), ("vrrpd", "$VRRPD_OPTIONS")]
+        {
+            self.host.script(
+                &format!("/etc/released/{unit}"),
+                &format!("exec {}/{unit} {arguments}", release.display()),
+            );
+            self.daemons.push(units::start_from(Path::new("/etc/released"), &self.host, unit));
+        }
+        self
+    }
+
+    /// Like [`Self::power_cycle`], but the host keeps the files in /var/lib/lvs.
+    pub(crate) fn reboot(self) -> Self {
+        let names = self.host.ok("find /var/lib/lvs -type f");
+        let stored: Vec<_> = names.lines().map(|name| (name, self.host.read(name))).collect();
+        let rebooted = self.power_cycle();
+        rebooted.host.ok("mkdir -p /var/lib/lvs");
+        for (name, text) in stored {
+            rebooted.host.write(name, &text);
+        }
+        rebooted
+    }
+
+    /// Cuts the power, and boots the host again with an empty /var/lib/lvs, without starting its daemons.
     pub(crate) fn power_cycle(self) -> Self {
         self.host.power_off();
         Self::boot(self.host.lab(), self.number, &self.files)

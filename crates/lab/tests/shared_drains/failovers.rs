@@ -76,7 +76,7 @@ fn director_that_boots_behind_a_blocked_port_erases_no_drain() {
     second.set_blocked(false);
 
     second.expect_drains(&["r1"]);
-    wait(30 * SECONDS, "one master", || !first.host.holds("10.0.0.100"));
+    wait(30 * SECONDS, "one master", || first.host.holds("10.0.0.100") != second.host.holds("10.0.0.100"));
     wait(30 * SECONDS, "the healthy servers", || second.host.run("tcpcheck status").status == 0);
     assert_eq!(first.drains(), ["r1"]);
     network.expect_servers(&["r2", "r3"]);

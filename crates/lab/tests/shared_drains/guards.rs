@@ -1,4 +1,4 @@
-//! What a director does not adopt, what the commands refuse, and how a pair comes to have the option.
+//! What a director does not adopt, what the commands refuse, and how a pair begins to share.
 
 use std::path::PathBuf;
 
@@ -77,7 +77,7 @@ fn master_whose_messages_are_blocked_is_named() {
     let network = Network::new();
     let with_port = |port| {
         let globals = format!("global_defs {{\nlvs_sync_daemon ens192 V51 port {port}\n}}\n");
-        Files::plain().with_conf(globals + &instance(51, VIP, "nopreempt"))
+        Files::plain().with_explicit_sharing().with_conf(globals + &instance(51, VIP, "nopreempt"))
     };
     let [_master, backup] = network.pair_of([&with_port(8848), &with_port(8849)]);
     backup.wait_for_status("none arrive");
@@ -125,9 +125,9 @@ fn unknown_server_is_confirmed_but_not_adopted_and_a_wrong_clock_loses_no_comman
 }
 
 #[test]
-fn running_pair_adopts_the_option_by_a_reload_and_combines_its_drains() {
+fn running_pair_begins_to_share_by_a_reload_and_combines_its_drains() {
     let network = Network::new();
-    let before = Files::plain().without_option();
+    let before = Files::plain().without_sharing();
     let pair = network.pair_of([&before, &before]);
     pair[0].host.ok("tcpcheck drain 10.0.0.1");
     pair[1].host.ok("tcpcheck drain 10.0.0.2");
@@ -152,21 +152,18 @@ fn running_pair_adopts_the_option_by_a_reload_and_combines_its_drains() {
     assert!(!pair[1].host.ok("vrrpd status").contains("shared drains"));
 }
 
-/// With `LVS_LAB_RELEASED=DIRECTORY`, the director without the option runs the programs of that release.
+/// With `LVS_LAB_RELEASED=DIRECTORY`, the director that does not share runs the programs of that release.
 #[test]
-fn director_without_the_option_is_named_in_both_roles_and_stays_as_it_is() {
+fn director_that_does_not_share_is_named_in_both_roles_and_stays_as_it_is() {
     let network = Network::new();
-    let new = Director::boot(&network.lab, 101, &Files::plain()).start();
+    let new = Director::boot(&network.lab, 101, &Files::plain().with_explicit_sharing()).start();
     new.wait_for_vip();
-    let mut old = Director::boot(&network.lab, 102, &Files::plain().without_option());
     let release = std::env::var_os("LVS_LAB_RELEASED").map(PathBuf::from);
     let old_commands = release.as_ref().map(|path| format!("{}/", path.display())).unwrap_or_default();
-    match release {
-        Some(release) => {
-            old.daemons = units::DIRECTOR.map(|unit| units::start_from(&release, &old.host, unit)).into();
-        }
-        None => old = old.start(),
-    }
+    let old = match release {
+        Some(release) => Director::boot(&network.lab, 102, &Files::plain()).start_released(&release),
+        None => Director::boot(&network.lab, 102, &Files::plain().without_sharing()).start(),
+    };
     new.wait_for_status("10.0.0.102 shares no drains");
     let expect_warning = |command: &str, status| {
         let output = new.host.run_for(command, 60 * SECONDS);
@@ -193,7 +190,7 @@ fn director_without_the_option_is_named_in_both_roles_and_stays_as_it_is() {
 #[test]
 fn command_says_so_if_no_vrrpd_relays() {
     let network = Network::new();
-    let director = Director::boot(&network.lab, 101, &Files::plain());
+    let director = Director::boot(&network.lab, 101, &Files::plain().with_explicit_sharing());
     let _tcpcheck = units::start(&director.host, "tcpcheck");
 
     let output = director.host.run("tcpcheck drain 10.0.0.1");

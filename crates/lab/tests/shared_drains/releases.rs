@@ -4,7 +4,6 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 
-use lab::fixtures::readme_setup::RESET_OPTION;
 use lab::fixtures::units;
 use lab::{SECONDS, pause, wait};
 
@@ -13,9 +12,7 @@ use crate::cluster::{Director, Files, Network, TEMPLATE_SYSCTL, distinct, evacua
 const NODEST_SYSCTL: &str = "/proc/sys/net/ipv4/vs/expire_nodest_conn";
 
 fn start_released(network: &Network, number: u8, release: &Path, files: &Files) -> Director {
-    let mut director = Director::boot(&network.lab, number, files);
-    director.daemons = units::DIRECTOR.map(|unit| units::start_from(release, &director.host, unit)).into();
-    director
+    Director::boot(&network.lab, number, &files.for_release()).start_released(release)
 }
 
 #[test]
@@ -153,8 +150,8 @@ fn upgrade_keeps_the_connections_of_a_failed_server_and_of_a_failed_roll() {
     let _echoes = [1, 2, 3].map(|n| network.servers[n - 1].0.serve(&format!("lab echo r{n} 81")));
     // The check has another port, so that a failed server still answers. The upgrade ends long before its reset.
     let files = Files::new("-t 10.0.0.100:81", "-s rr -p 3600", "-g");
-    let tcpcheck = files.tcpcheck.replace(RESET_OPTION, "--reset-after 10m --check 10.0.0.100:81=:80");
-    let mut pair = start_released_pair(&network, &release, &Files { tcpcheck, ..files });
+    let files = files.with("--reset-after 10m --check 10.0.0.100:81=:80");
+    let mut pair = start_released_pair(&network, &release, &files);
     let connections = network.connect(81);
     let servers = echo(&connections);
     assert_eq!(distinct(servers.clone()), ["r1", "r2", "r3"]);

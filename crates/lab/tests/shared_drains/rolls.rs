@@ -3,7 +3,6 @@
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 
-use lab::fixtures::readme_setup::RESET_OPTION;
 use lab::{SECONDS, pause, wait};
 
 use crate::cluster::{Director, Files, Network, TEMPLATE_SYSCTL, VIP};
@@ -89,7 +88,7 @@ fn failed_rolls_server_leaves_when_it_is_down_and_the_sysctl_must_end() {
     let listener = network.servers[0].0.on_net(|| TcpListener::bind("0.0.0.0:81").expect("a socket"));
     let _other = network.servers[2].0.spawn("lab server r3 81");
     let rules = "-A -t 10.0.0.100:81 -s rr\n-a -t 10.0.0.100:81 -r 10.0.0.1 -g\n";
-    let tcpcheck = Files::sticky().tcpcheck.replace(RESET_OPTION, "--reset-after 10m");
+    let tcpcheck = Files::sticky().with("--reset-after 10m").tcpcheck;
     let [master, _backup] =
         network.pair(&Files { rules: Files::sticky().rules + rules, tcpcheck, ..Files::sticky() });
     let _open = (network.client.on_net(|| TcpStream::connect((VIP, 81)).expect("a connection")), listener);

@@ -167,10 +167,10 @@ fn message_needs_ttl_255_and_neither_a_truncated_nor_an_old_one_has_an_effect() 
 }
 
 #[test]
-fn nothing_is_sent_without_the_option() {
+fn nothing_is_sent_with_no_share_drains() {
     let network = Network::new();
     let socket = join(&network.servers[0].0, Ipv4Addr::new(10, 0, 0, 1));
-    let director = Director::boot(&network.lab, 101, &Files::plain().without_option()).start();
+    let director = Director::boot(&network.lab, 101, &Files::plain().without_sharing()).start();
     director.host.ok("tcpcheck drain 10.0.0.1");
 
     let kinds: Vec<u8> = capture(&socket).into_iter().map(|(kind, _)| kind).collect();
