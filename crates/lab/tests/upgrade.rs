@@ -5,6 +5,8 @@
 //! start with those binaries and save their files in that directory. Recorded files are never edited.
 //!
 //! The latest release has a complete set. An earlier one keeps only the files whose shape differs from that set.
+//!
+//! The tests of `pair::` record nothing. They upgrade from the binaries in `LVS_LAB_RELEASED`, or else restart the current ones.
 
 use std::mem::discriminant;
 use std::net::TcpStream;
@@ -67,6 +69,7 @@ release!(v0_9_0:
     tcpcheck_ends_the_pause_of_a_killed_sorting,
     running_table_keeps_edits_failures_and_drains,
     running_table_is_restored_after_a_clear,
+    tcpcheck_stores_the_drains_of_the_running_release,
     ipvsctl_restores_the_weight_before_a_drain,
     ipvsctl_undoes_the_adjustments_of_a_hashed_service,
     state_of_an_earlier_boot_is_discarded,
@@ -423,6 +426,39 @@ fn running_table_keeps_edits_failures_and_drains(release: &str) {
     });
 }
 
+fn tcpcheck_stores_the_drains_of_the_running_release(release: &str) {
+    let director = Director::new(RULES);
+    let _servers = [1001, 1002, 1009].map(|port| director.serve(port));
+    let host = &director.host;
+    let watch = host.spawn(&pre_upgrade_command(WATCH_RULES));
+    watch.wait_for_line("watching", 5 * SECONDS);
+    host.ok(&pre_upgrade_command("tcpcheck drain 10.0.0.9"));
+    watch.kill();
+    // Another scenario records this file.
+    let state = host.ok(&["sh", "-c", "ls /run/lvs/tcpcheck-*.json"]);
+    host.write(state.trim_end(), &released(release, "tcpcheck-rules.json"));
+    host.ok("rm -rf /var/lib/lvs");
+
+    let watch = host.spawn(WATCH_RULES);
+    wait_for_stored_drain(host, "10.0.0.9");
+    watch.kill();
+
+    // A reboot empties the table and /run.
+    host.ok("ipvsadm -C");
+    host.ok("rm -r /run/lvs");
+    let watch = host.spawn(WATCH_RULES);
+    watch.wait_for_line("watching", 5 * SECONDS);
+    assert!(director.table().contains("10.0.0.9:1009 -m -w 0"), "{}", watch.log());
+}
+
+#[track_caller]
+fn wait_for_stored_drain(host: &Host, server: &str) {
+    wait(10 * SECONDS, &format!("the stored drain on {}", host.name()), || {
+        let stored = host.try_read("/var/lib/lvs/drains.json").unwrap_or_default();
+        stored.contains(&format!(r#""drained":"{server}\n""#))
+    });
+}
+
 fn running_table_is_restored_after_a_clear(release: &str) {
     let director = Director::new(RULES);
     let _servers = [1001, 1002, 1003, 1009].map(|port| director.serve(port));
@@ -639,5 +675,116 @@ fn json_keeps_its_keys_and_types(release: &str) {
             documents.collect::<Result<Value, _>>().expect(line)
         });
         assert!(old[0] != Value::Null && has_shape_of(&old, &new), "{line}: {old:#}\n{current}");
+    }
+}
+
+/// A pair follows the manual's upgrade steps under traffic.
+mod pair {
+    use lab::fixtures::units;
+    use lab::tools::traffic::Traffic;
+    use lab::{Daemon, Host, Lab, SECONDS, wait};
+
+    use super::{pre_upgrade_command, wait_for_stored_drain};
+
+    const VIP: &str = "10.0.0.100";
+    const CHECKS: &str = "--rules /run/rules";
+    const ROUTER: &str = "--interface ens192 --vrid 51 --vip 10.0.0.100";
+
+    struct Node {
+        host: Host,
+        daemons: [Daemon; 2],
+    }
+
+    impl Node {
+        /// Boots a director, and starts the release as its units do.
+        fn start(lab: &Lab, number: u8, checks: &str, router: &str) -> Self {
+            let host = lab.host(&format!("d{number}"), &[&format!("10.0.0.{number}/24")]);
+            let servers = [1, 2, 3].map(|n| format!("-a -t {VIP}:80 -r 10.0.0.{n} -g\n")).concat();
+            host.write("/run/rules", &format!("-A -t {VIP}:80 -s rr\n{servers}"));
+            units::write_options(&host, checks, router);
+
+            let tcpcheck = host.spawn(&pre_upgrade_command(&format!("tcpcheck watch --ipvs {checks}")));
+            tcpcheck.wait_for_line("watching", 10 * SECONDS);
+            let vrrpd = host.spawn(&pre_upgrade_command(&format!("vrrpd {router}")));
+            vrrpd.wait_for_line("started", 10 * SECONDS);
+            Self { host, daemons: [tcpcheck, vrrpd] }
+        }
+
+        #[track_caller]
+        fn wait_for_equal_peer(&self) {
+            wait(30 * SECONDS, &format!("an equal peer of {}", self.host.name()), || {
+                self.host.run("vrrpd status").stdout.contains(": equal")
+            });
+        }
+
+        fn count_takeovers(&self) -> u64 {
+            self.host.vrrpd_status().instances[0].counters.became_master
+        }
+
+        fn upgrade(&mut self) {
+            self.host.ok(&pre_upgrade_command("vrrpd release --require-successor"));
+            for daemon in self.daemons.iter().rev() {
+                assert_eq!(daemon.stop(10 * SECONDS), 0, "{}", daemon.log());
+            }
+            self.daemons = units::DIRECTOR.map(|unit| units::start(&self.host, unit));
+            wait(20 * SECONDS, "a result for each server", || {
+                !self.host.ok("tcpcheck status").contains("not tried yet")
+            });
+            self.host.ok("vrrpd resume");
+        }
+    }
+
+    /// Waits for ten more seconds of requests, in which any pending election ends.
+    fn keep_serving(client: &Daemon) {
+        let wanted = client.lines().len() + 100;
+        wait(30 * SECONDS, "100 requests", || client.lines().len() >= wanted);
+    }
+
+    fn upgrade_under_traffic(checks: &str, router: &str) {
+        let lab = Lab::new();
+        let _servers = [1, 2, 3].map(|n| {
+            lab.real_server(&format!("r{n}"), &[&format!("10.0.0.{n}/24")], VIP, &["lab app NAME 80"])
+        });
+        let mut first = Node::start(&lab, 101, checks, router);
+        wait(20 * SECONDS, "a master", || first.host.holds(VIP));
+        let mut second = Node::start(&lab, 102, checks, router);
+        first.wait_for_equal_peer();
+        for node in [&first, &second] {
+            node.host.ok(&pre_upgrade_command("tcpcheck drain 10.0.0.3"));
+        }
+        let client = lab.host("client", &["10.0.0.50/24"]);
+        let client =
+            client.spawn("lab client 10.0.0.100:80 --from 10.0.0.50 --rate 10 --timeout 2000 --protocol tcp");
+        keep_serving(&client);
+
+        second.upgrade();
+        keep_serving(&client);
+        assert_eq!([first.count_takeovers(), second.count_takeovers()], [1, 0]);
+        first.upgrade();
+        keep_serving(&client);
+        assert_eq!([first.count_takeovers(), second.count_takeovers()], [0, 1]);
+
+        let traffic = Traffic::read(&client.lines());
+        assert_eq!(traffic.failed(), 0, "{:?}", traffic.reasons());
+        assert_eq!(Vec::from_iter(traffic.by_server().into_keys()), ["r1", "r2"]);
+        for node in [&first, &second] {
+            node.wait_for_equal_peer();
+            wait_for_stored_drain(&node.host, "10.0.0.3");
+        }
+    }
+
+    #[test]
+    fn upgrade_with_the_options_of_the_previous_readme_loses_no_request() {
+        upgrade_under_traffic(
+            &format!(
+                "{CHECKS} --check http://{VIP}/healthz --via vip --interval 1s --reset-after 30s --share-drains"
+            ),
+            &format!("{ROUTER} --nopreempt --follow-checks --sync-connections"),
+        );
+    }
+
+    #[test]
+    fn upgrade_without_options_loses_no_request() {
+        upgrade_under_traffic(CHECKS, ROUTER);
     }
 }
