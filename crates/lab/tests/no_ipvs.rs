@@ -1,6 +1,9 @@
-//! Commands that need IPVS explain how to load it. The runner boots this binary on a kernel without IPVS.
+//! Commands that need IPVS explain how to load it, and a floating IP works without it. The runner boots this binary on a
+//! kernel without IPVS.
 
-use lab::{Host, Lab};
+use lab::fixtures::doctor_cluster::assert_healthy;
+use lab::fixtures::vrrp_routers::{routers, wait_for_master};
+use lab::{Host, Lab, SECONDS, pause, wait};
 
 /// Asserts that a command exits with `status`, names the module and prints nothing on standard output.
 #[track_caller]
@@ -37,4 +40,25 @@ fn tcpcheck_watch_reports_missing_ipvs() {
     let host = Lab::new().bare_host("d");
     host.write("/run/keepalived.conf", lab::fixtures::example_cluster::CONFIG);
     assert_reports_missing_ipvs(&host, "tcpcheck watch --config /run/keepalived.conf --ipvs", 1);
+}
+
+#[test]
+fn floating_ip_keeps_its_priority_and_is_healthy() {
+    let [master, backup] = &routers([""; 2]);
+    let _servers = [master, backup].map(|host| host.serve("lab server web 80"));
+    let vrrpd = "vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111";
+    let _first = master.spawn(vrrpd);
+    wait_for_master([master, backup], 0);
+    let _second = backup.spawn(vrrpd);
+    let advertised = || Some(backup.vrrpd_status_or_default().instances.first()?.peers.first()?.priority);
+    wait(20 * SECONDS, "an advertisement", || advertised().is_some());
+
+    // A director's results would be stale after a minute.
+    pause(70 * SECONDS);
+
+    assert_eq!(advertised(), Some(100));
+    for host in [master, backup] {
+        assert_eq!(host.vrrpd_status().instances[0].priority, 100);
+        assert_healthy(host, &[]);
+    }
 }
