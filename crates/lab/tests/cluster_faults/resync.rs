@@ -167,8 +167,7 @@ fn sync_connections_keeps_400_connections_of_five_seconds_through_a_crash() {
     let pair = boot(["", ""]);
     let [master, backup] = &pair.directors;
     load_table(backup);
-    let command =
-        "vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111 --vip 2001:db8::111 --sync-connections";
+    let command = "vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111 --vip 2001:db8::111";
     let _daemons = [master.spawn(&format!("{command} --priority 150")), backup.spawn(command)];
     // The connections must not depend on the transfers that follow a start.
     pause(15 * SECONDS);

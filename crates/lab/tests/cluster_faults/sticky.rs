@@ -14,7 +14,7 @@ use vrrpd::peers::sync_message::INVALID_PORT;
 use crate::resync::{is_in_sync, open, tcp_server, transfers};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
-const VRRPD: &str = "vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111 --vip 2001:db8::111 --nopreempt --sync-connections";
+const VRRPD: &str = "vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111 --vip 2001:db8::111 --nopreempt";
 const SERVICES: [&str; 2] = ["192.168.15.111:80", "[2001:db8::111]:80"];
 const CLIENTS: [&str; 4] = ["192.168.8.50", "2001:db8::50", "192.168.8.51", "2001:db8::51"];
 

@@ -7,7 +7,7 @@ use lab::fixtures::doctor_cluster::{DoctorCluster, wait_for_report};
 use lab::{SECONDS, wait};
 use serde_json::Value;
 
-use crate::twins::twins;
+use crate::twins::{twins, twins_with};
 
 const RULES: &str = "/etc/lvs/rules";
 const RESTORE_RULES: &str = "cp /run/rules";
@@ -69,8 +69,8 @@ fn fixes_of_the_options() {
     let cluster = twins();
 
     for (edit, code) in [
-        ("s|--via vip|& --check 10.0.0.100:8080=ping://|", "check-without-service"),
-        ("s|--interval 1s|--interval 2s|", "directors-differ"),
+        ("s|--rules|--check 10.0.0.100:8080=ping:// &|", "check-without-service"),
+        ("s|--rules|--interval 2s &|", "directors-differ"),
     ] {
         cluster.sh("d1", &format!("sed -i '{edit}' /etc/default/lvs-tools; vrrpd reload --all"));
         if code == "directors-differ" {
@@ -99,7 +99,7 @@ fn fixes_of_a_comparison() {
 
     for (cause, code) in [
         (format!("sed -i 's/-w 1/-w 2/' {RULES}"), "service-differs"),
-        ("sed -i 's/interval 1s/interval 2s/' /etc/default/lvs-tools".to_owned(), "checks-differ"),
+        ("sed -i 's/--rules/--interval 2s &/' /etc/default/lvs-tools".to_owned(), "checks-differ"),
     ] {
         cluster.sh("d1", &format!("{cause}; vrrpd reload --all"));
         let report = compare();
@@ -170,7 +170,8 @@ fn sync_daemon_that_keeps_returning_stays_and_is_reported() {
 
 #[test]
 fn sync_daemon_with_another_id_is_replaced() {
-    let cluster = twins();
+    // Without the option, vrrpd leaves another program's sync daemon alone.
+    let cluster = twins_with("--sync-connections");
 
     for (name, role) in [("d2", "backup"), ("d1", "master")] {
         let daemons = || cluster.host(name).ok("ipvsctl -L --daemon");

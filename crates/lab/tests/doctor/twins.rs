@@ -11,8 +11,8 @@ use serde_json::Value;
 const CONFIGURE: &str = r#"configure() {
     ipvsctl apply $F; rm $F; mkdir -p /etc/lvs; ipvsctl -Sn | tee /run/rules >/etc/lvs/rules
     tee /run/options >/etc/default/lvs-tools <<END
-TCPCHECK_OPTIONS="--rules /etc/lvs/rules --check 10.0.0.100:80=http://:81/ --via vip --interval 1s --timeout 1s"
-VRRPD_OPTIONS="--interface ens192 --vrid 51 --vip 10.0.0.100 --nopreempt --follow-checks --sync-connections"
+TCPCHECK_OPTIONS="--rules /etc/lvs/rules --check 10.0.0.100:80=http://:81/"
+VRRPD_OPTIONS="--interface ens192 --vrid 51 --vip 10.0.0.100${MORE_OPTIONS:+ $MORE_OPTIONS}"
 END
 }"#;
 
@@ -27,8 +27,16 @@ pub(crate) fn with_units(script: &str) -> String {
 
 /// Returns a healthy cluster whose master is d1.
 pub(crate) fn twins() -> DoctorCluster {
+    twins_with("")
+}
+
+/// Like [`twins`], with more options for vrrpd.
+pub(crate) fn twins_with(options: &str) -> DoctorCluster {
     let first_boot = "case $(uname -n) in r?) start page lab app page 81;; d2) start_vrrpd() { :; };; esac";
-    let cluster = DoctorCluster::start(Topology::Direct, &with_units(first_boot));
+    let cluster = DoctorCluster::start(
+        Topology::Direct,
+        &with_units(&format!("MORE_OPTIONS='{options}'; {first_boot}")),
+    );
     cluster.sh("d2", &with_units("start_vrrpd"));
     cluster.wait_for_service();
     wait_for_report(cluster.host("d1"), "the backup", |report| {
@@ -46,7 +54,7 @@ fn advice_for_a_wrong_health_page_keeps_the_site_up() {
     let cluster = twins();
     cluster.sh("r1 r2", "stop page; start page lab app page 81=404");
     for name in ["d1", "d2", "d1"] {
-        let found = wait_for_report(cluster.host(name), "the checks", |r| has_problem(r, "tracker-failed"));
+        let found = wait_for_report(cluster.host(name), "the checks", |r| has_problem(r, "quorum-lost"));
         assert!(!found.to_string().contains("clients are refused"), "{found}");
         for problem in found["problems"].as_array().unwrap() {
             cluster.host(name).sh(problem["fix"].as_str().unwrap());
@@ -110,7 +118,7 @@ fn lost_rules_are_a_warning_before_a_boot_and_critical_after_it() {
 fn options_are_reported_until_they_are_valid_and_applied() {
     let cluster = twins();
     let master = cluster.host("d1");
-    for mistake in ["s/--timeout/--timout/", "s/^VRRPD/VRRP/", "/^VRRPD/d"] {
+    for mistake in ["s/--check/--chek/", "s/^VRRPD/VRRP/", "/^VRRPD/d"] {
         cluster.sh("d1", &format!("sed -i '{mistake}' /etc/default/lvs-tools"));
         let found = report(master);
         assert!(found["status"] == "warning" && found["problems"][0]["code"] == "invalid-options", "{found}");
@@ -118,7 +126,7 @@ fn options_are_reported_until_they_are_valid_and_applied() {
         cluster.sh("d1", &format!("EDITOR='cp /run/options' {fix}"));
     }
 
-    cluster.sh("d1", "sed -i 's/--interval 1s/--interval 2s/' /etc/default/lvs-tools");
+    cluster.sh("d1", "sed -i 's/--check/--interval 2s &/' /etc/default/lvs-tools");
     let found = report(master);
     let note = found["notes"].as_array().unwrap().iter().find(|note| note["code"] == "options-changed");
     assert!(found["status"] == "healthy" && note.is_some(), "{found}");
@@ -129,7 +137,8 @@ fn options_are_reported_until_they_are_valid_and_applied() {
 #[test]
 fn survival_is_not_promised_while_the_backup_lacks_a_vip() {
     let cluster = twins();
-    let add_vip = "sed -i 's/--nopreempt/--vip 10.0.0.200 &/' /etc/default/lvs-tools; vrrpd reload --all";
+    let add_vip =
+        "sed -i 's/--vip 10.0.0.100/& --vip 10.0.0.200/' /etc/default/lvs-tools; vrrpd reload --all";
     cluster.sh("d1", add_vip);
     // An unconfirmed sync also withdraws the promise, but for another reason.
     let found = wait_for_report(cluster.host("d1"), "the missing VIP as the reason", |report| {
@@ -148,7 +157,7 @@ fn vip_whose_only_service_was_deleted_is_failing() {
     cluster.sh("d2", "stop vrrpd");
     cluster.sh(
         "d1",
-        "sed -i 's/--nopreempt/--vip 10.0.0.200 --vip 10.0.0.201 &/' /etc/default/lvs-tools; vrrpd reload --all
+        "sed -i 's/--vip 10.0.0.100/& --vip 10.0.0.200 --vip 10.0.0.201/' /etc/default/lvs-tools; vrrpd reload --all
         ipvsctl -A -t 10.0.0.201:80; ipvsctl -D -t 10.0.0.100:80",
     );
     let found =
