@@ -129,7 +129,7 @@ fn files_that_need_a_start_or_a_restart_are_installed_once_they_pass() {
     cluster.start();
     cluster.wait_for_service(VIP);
 
-    edit(host, CANDIDATES[1], "--via vip", "--via vip --metrics-listen 127.0.0.1:9100");
+    edit(host, CANDIDATES[1], "--rules", "--metrics-listen 127.0.0.1:9100 --rules");
     cluster.leaves_alone(BOTH_CANDIDATES, "refused").lists("obstacles", &["restart tcpcheck"]);
     assert_eq!(read_both(host, INSTALLED), read_both(host, CANDIDATES));
 }
@@ -152,7 +152,7 @@ fn host_with_a_keepalived_conf_is_refused() {
 fn check_that_would_become_unused_is_refused_before_the_installation() {
     let mut cluster = Cluster::boot(Files::new(Setup::Recommended));
     let host = &cluster.master.host.clone();
-    edit(host, OPTIONS_FILE, "--via vip", "--via vip --check 10.0.0.99:80=ping://");
+    edit(host, OPTIONS_FILE, "--rules", "--check 10.0.0.99:80=ping:// --rules");
     cluster.start();
     copy_both(host, INSTALLED, CANDIDATES);
 
@@ -171,7 +171,7 @@ fn setting_of_one_service_is_named_and_must_have_its_service() {
     let host = &cluster.master.host;
     copy_both(host, INSTALLED, CANDIDATES);
 
-    edit(host, CANDIDATES[1], "--via vip", "--via vip --timeout 10.0.0.111:81=8s");
+    edit(host, CANDIDATES[1], "--rules", "--timeout 10.0.0.111:81=8s --rules");
     leaves_etc_alone(host, || cluster.leaves_alone(BOTH_CANDIDATES, "refused")).has_test(
         "failed",
         "checks",

@@ -234,9 +234,7 @@ fn drop_in_keeps_the_errors_that_its_reload_accepts() {
 
 #[test]
 fn thousand_servers_are_tested_within_the_time_limit() {
-    let mut cluster = Cluster::boot(Files::new(Setup::Recommended));
-    edit(&cluster.master.host, OPTIONS_FILE, " --via vip", "");
-    cluster.start();
+    let cluster = Cluster::running(Setup::Recommended);
     let host = &cluster.master.host;
     let farm = WebServer::start(connect(host.lab(), Setup::Recommended, 3));
     let (mut addresses, mut neighbors, mut rules) = (String::new(), String::new(), String::new());

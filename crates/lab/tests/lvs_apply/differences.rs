@@ -44,7 +44,7 @@ fn options_and_unsaved_edits_are_shown() {
     let cluster = Cluster::running(Setup::Recommended);
     let host = &cluster.master.host;
     edit(host, RULES_FILE, "-w 1", "-w 2");
-    edit(host, OPTIONS_FILE, "--via vip", "--via vip --fail-open");
+    edit(host, OPTIONS_FILE, "--timeout 1s", "--timeout 1s --fail-open");
     let expected = ["server 10.0.0.1:80 of 10.0.0.111:80: weight 1 to 2", "--fail-open off to on"];
     assert_eq!(apply_twice(host).changes(), expected);
 
@@ -72,8 +72,8 @@ fn changed_password_and_key_files_are_applied() {
         (
             Setup::Recommended,
             OPTIONS_FILE,
-            "--nopreempt",
-            "--nopreempt --password-file /etc/lvs/secret",
+            "--vrid 51",
+            "--vrid 51 --password-file /etc/lvs/secret",
             "vrid-51",
         ),
         (Setup::KeepalivedConf, FILE, "nopreempt", signing, "VI_1"),
@@ -151,7 +151,48 @@ fn open_connections_and_an_old_drain_are_named_with_their_commands() {
 #[test]
 fn removed_connection_sync_is_named() {
     let cluster = Cluster::running(Setup::Recommended);
-    edit(&cluster.master.host, OPTIONS_FILE, " --sync-connections", "");
+    edit(&cluster.master.host, OPTIONS_FILE, "--vrid 51", "--vrid 51 --no-sync-connections");
     let run = cluster.leaves_alone("--strict -n", "passed");
     run.lists("changes", &["removed", "connection sync"]).has_test("note", "removal", "connection sync");
+}
+
+#[test]
+fn dropping_the_options_that_are_defaults_removes_no_safeguard() {
+    let mut cluster = Cluster::boot(Files::new(Setup::Recommended));
+    let host = &cluster.master.host.clone();
+    edit(host, OPTIONS_FILE, "--rules", "--via vip --interval 1s --share-drains --rules");
+    edit(host, OPTIONS_FILE, "--vrid 51", "--vrid 51 --nopreempt --follow-checks --sync-connections");
+    cluster.start();
+
+    cluster.files.write(host);
+    let run = lvs_apply(host, "--strict -n", "passed");
+
+    let is_false = |change: &&str| change.contains("connection sync") || change.contains("on to off");
+    assert!(!run.changes().iter().any(is_false), "{:?}", run.changes());
+}
+
+#[test]
+fn suspect_after_without_effect_is_named() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    let is_named = || host.run("lvs-apply -n").to_string().contains("--suspect-after has no effect");
+    edit(host, OPTIONS_FILE, "--rules", "--suspect-after 500ms --rules");
+    let (options, rules) = (host.read(OPTIONS_FILE), host.read(RULES_FILE));
+    assert!(!is_named());
+
+    for (path, old, new) in [
+        (OPTIONS_FILE, " --check http://10.0.0.111:80/healthz", ""),
+        (OPTIONS_FILE, "500ms", "2s"),
+        (RULES_FILE, "-s rr", "-s sh"),
+        (
+            RULES_FILE,
+            "rr\n-a -t 10.0.0.111:80 -r 10.0.0.1:80 -g -w 1",
+            "wrr\n-a -t 10.0.0.111:80 -r 10.0.0.1:80 -g -w 3",
+        ),
+    ] {
+        edit(host, path, old, new);
+        assert!(is_named(), "{old:?} to {new:?}: {}", host.run("lvs-apply -n"));
+        host.write(OPTIONS_FILE, &options);
+        host.write(RULES_FILE, &rules);
+    }
 }

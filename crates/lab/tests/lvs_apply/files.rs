@@ -21,7 +21,7 @@ pub(crate) const BOTH_CANDIDATES: &str = "--rules /run/new-rules --options /run/
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Setup {
-    /// The README's rules file and options.
+    /// The README's rules file and options, with a shorter `--timeout`.
     Recommended,
     /// The same with IPv6.
     Ipv6,
@@ -111,7 +111,7 @@ impl Files {
     }
 
     fn tcpcheck_options(&self) -> String {
-        let mut options = format!("--rules {RULES_FILE} --via vip --interval 1s --timeout 1s");
+        let mut options = format!("--rules {RULES_FILE} --timeout 1s");
         for &vip in &self.services {
             options += &format!(" --check http://{}{}", self.setup.endpoint(vip), self.health_page);
         }
@@ -119,8 +119,7 @@ impl Files {
     }
 
     fn vrrpd_options(&self) -> String {
-        let mut options =
-            "--interface ens192 --vrid 51 --nopreempt --follow-checks --sync-connections".to_owned();
+        let mut options = "--interface ens192 --vrid 51".to_owned();
         for &vip in &self.vips {
             options += &format!(" --vip {}", self.setup.address(vip));
         }

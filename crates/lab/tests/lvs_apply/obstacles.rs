@@ -20,7 +20,7 @@ fn daemons_are_never_started_or_restarted() {
 
     cluster.files.write(host);
     cluster.start();
-    edit(host, OPTIONS_FILE, "--via vip", "--via vip --metrics-listen 127.0.0.1:9100");
+    edit(host, OPTIONS_FILE, "--rules", "--metrics-listen 127.0.0.1:9100 --rules");
     cluster.leaves_alone("-n", "passed");
     cluster.leaves_alone("--force", "refused").lists("obstacles", &["--metrics-listen", "restart tcpcheck"]);
 
@@ -36,7 +36,7 @@ fn force_does_not_override_an_error() {
     let host = &cluster.master.host;
     for (path, old, new, error) in [
         (RULES_FILE, "-w 1", "-w one", "rules:2"),
-        (OPTIONS_FILE, "--via vip", "--vai vip", "--vai"),
+        (OPTIONS_FILE, "--timeout", "--timout", "--timout"),
         (OPTIONS_FILE, "--vrid 51", "--vrid 510", "510"),
     ] {
         edit(host, path, old, new);

@@ -51,7 +51,7 @@ fn text_that_systemd_would_misread_is_refused_with_its_cause() {
         (format!("\u{feff}{text}"), "byte order mark"),
         (text.replace("\n  ", " \\\r\n  "), "carriage return"),
         (text.replace("\n  ", " \\ \n  "), "a space follows"),
-        (text.replace("  --via", "# --via"), "comment"),
+        (text.replace("  --timeout", "# --timeout"), "comment"),
     ] {
         host.write(CANDIDATES[1], &saved);
         let output = leaves_etc_alone(host, || host.run(&format!("lvs-apply --options {}", CANDIDATES[1])));
