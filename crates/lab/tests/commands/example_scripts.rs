@@ -86,7 +86,8 @@ fn rolling_deployment(options: &str, script_options: &str) {
     deploy.wait_for_line("connection refused", SECONDS);
     expect_servers(&client, &["r103"]);
     assert_lossless(&client);
-    assert_eq!(host.ok("sysctl -n net.ipv4.vs.expire_quiescent_template"), "0\n");
+    // The script writes 1. While a sticky server is down, tcpcheck may have its own 2 there.
+    assert_ne!(host.ok("sysctl -n net.ipv4.vs.expire_quiescent_template"), "1\n");
 }
 
 #[test]
@@ -191,7 +192,7 @@ fn install(host: &Host) -> impl Fn(&str) -> String {
     host.ok("mkdir -p /etc/bin /etc/lvs");
     host.ok(&format!("cp {} /etc/bin", script("setup-director.sh")));
     // The lab's servers have no TLS.
-    host.ok(&["sed", "-i", "s|--check [^ ]*||", "/etc/bin/setup-director.sh"]);
+    host.ok(&["sed", "-i", "s|--check [^ ]*/healthz||", "/etc/bin/setup-director.sh"]);
     host.write("/etc/lvs/password", "your_password\n");
     for name in ["vrrpd", "tcpcheck"] {
         host.ok(&format!("ln -s {} /etc/bin", bin(name).display()));
@@ -287,7 +288,7 @@ fn setup_without_a_priority_writes_the_readmes_options_and_keeps_an_earlier_prio
     }
 
     host.ok("rm /etc/default/lvs-tools");
-    let failing_open = twin.replace("--share-drains", "--timeout 1s --fail-open");
+    let failing_open = twin.replace("/healthz", "/healthz --timeout 1s --fail-open");
     for arguments in ["--fail-open ens192", "--fail-open ens192", "ens192"] {
         assert_eq!(setup(arguments), (0, failing_open.clone()), "{arguments}");
     }

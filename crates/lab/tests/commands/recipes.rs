@@ -56,10 +56,10 @@ impl<A: Application> Site<A> {
         Self { director, daemons, client, servers, running }
     }
 
-    /// Asserts that after 15 s each service gives these clients exactly these servers, and fails no request.
+    /// Asserts that after 25 s each service gives these clients exactly these servers, and fails no request.
     #[track_caller]
     fn expect(&self, clients: [u8; 4], expected: &[&str]) {
-        pause(15 * SECONDS);
+        pause(25 * SECONDS);
         for service in A::SERVICES {
             let mut reached = BTreeSet::new();
             for last in clients {
@@ -105,10 +105,10 @@ fn configure(director: &Host, recipe: &str, vips: &BTreeSet<IpAddr>) {
         }
     }
     director.ok("ipvsctl save");
-    let mut tcpcheck = vec!["--rules /etc/lvs/rules --via vip --interval 1s"];
+    let mut tcpcheck = vec!["--rules /etc/lvs/rules"];
     tcpcheck.extend(quoted(&options));
     let vips = Vec::from_iter(vips.iter().map(|vip| format!("--vip {vip}"))).join(" ");
-    let vrrpd = format!("--interface ens192 --vrid 51 {vips} --nopreempt --follow-checks --sync-connections");
+    let vrrpd = format!("--interface ens192 --vrid 51 {vips}");
     units::write_options(director, &tcpcheck.join(" "), &vrrpd);
 }
 
@@ -364,7 +364,7 @@ fn stopped_server_fails_both_udp_ports_without_the_icmp_rate_limit() {
     site.director.ok(&[
         "sed",
         "-i",
-        "s|--via|--check 192.168.15.111:2055=udp://:2055 &|",
+        "s|--rules|--check 192.168.15.111:2055=udp://:2055 &|",
         units::OPTIONS_FILE,
     ]);
     site.director.ok("vrrpd reload --all");

@@ -22,10 +22,15 @@ fn saved_table_is_watched_and_reloaded() {
     let serve = |last| director.backends.serve(&format!("lab server r 10.0.0.{last}:80"));
     let _first = serve(1);
     host.ok(&format!("tcpcheck check {FILE}"));
-    let watch = director.watch("--interval 1");
+    host.ok(&format!("ipvsctl apply {FILE}"));
+    let json = host.ok("ipvsctl list --json");
+    host.ok("ipvsctl -C");
+    let watch = director.watch("--interval 1 --reset-after never");
     director.expect(&[1]);
     watch.stop(5 * SECONDS);
     let _second = serve(2);
+    // A start with rule lines is the same as --rules, whose reload takes no other format.
+    host.write(FILE, &json);
     let watch = director.watch("--interval 1");
     director.expect(&[1, 2]);
     for (text, reason) in [
