@@ -15,6 +15,7 @@ mod random_runbooks;
 mod reload_result;
 mod reset_after;
 mod rules_file;
+mod safeguards;
 mod save;
 mod service_settings;
 mod site;
