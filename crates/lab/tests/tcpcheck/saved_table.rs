@@ -84,11 +84,11 @@ fn check_option_decides_for_the_daemon_and_for_explain() {
     assert_eq!(host.run("tcpcheck explain 10.0.0.2").status, 1);
     host.sh(&format!("cp {FILE} /run/other && tcpcheck explain -f /run/other 10.0.0.2"));
 
-    let status = host.run("tcpcheck status").stdout;
-    for line in status.lines() {
-        assert_eq!(line.ends_with("unchecked"), line.contains("10.0.0.9"), "{status}");
-    }
-    assert!(status.contains("unchecked"), "{status}");
+    let status = host.tcpcheck_status();
+    let checks =
+        status.services.iter().flat_map(|service| &service.servers).flat_map(|server| &server.checks);
+    let of_hosts: Vec<_> = checks.filter(|check| check.is_host_only).map(|check| &check.what).collect();
+    assert_eq!(of_hosts, ["look for the host 10.0.0.9"]);
 }
 
 #[test]

@@ -55,16 +55,17 @@ fn detects_service_bound_to_rip_only() {
     assert!(!watch.log().contains("is down"), "{}", watch.log());
     assert_eq!(watch.stop(5 * SECONDS), 0);
 
-    // Without CAP_NET_RAW the daemon refuses to start, because every check would fail.
+    // Without CAP_NET_RAW every probe would fail, so the daemon checks the servers' own addresses.
     let command = format!("{TCPCHECK} --via vip");
     let without_capability =
-        director.run(&format!("setpriv --bounding-set=-net_raw --inh-caps=-net_raw {command}"));
-    assert_eq!(without_capability.status, 1, "{without_capability}");
-    assert!(
-        without_capability.stderr.contains("CAP_NET_RAW") && without_capability.stderr.contains("--via vip"),
-        "{without_capability}"
-    );
+        director.spawn(&format!("setpriv --bounding-set=-net_raw --inh-caps=-net_raw {command}"));
+    without_capability.wait_for_line("--via vip has no effect without CAP_NET_RAW", 5 * SECONDS);
+    without_capability.wait_for_line("watching", 5 * SECONDS);
+    wait(10 * SECONDS, "a passed check of each server", || {
+        director.tcpcheck_status().services[0].servers.iter().all(|server| server.checks[0].passed > 0)
+    });
     expect("the table is unchanged", &[1, 2]);
+    assert_eq!(without_capability.stop(5 * SECONDS), 0);
 
     let watch = director.spawn(&command);
     watch.wait_for_line("real server 10.0.0.1:80 is down: connection refused", 10 * SECONDS);

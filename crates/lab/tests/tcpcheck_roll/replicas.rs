@@ -29,8 +29,7 @@ impl SecondUpdate {
         let nginx = start_nginx(&director.backends);
         let host = &director.host;
         host.ok("ip address add 10.0.0.100/32 dev ens192");
-        let watch =
-            host.spawn(&format!("tcpcheck watch --rules {FILE} --check http://10.0.0.100/ --interval 1s"));
+        let watch = host.spawn(&format!("tcpcheck watch --rules {FILE} --check http://10.0.0.100/"));
         watch.wait_for_line("watching", 10 * SECONDS);
         install_update(host);
         let roll = host.spawn(&format!("tcpcheck roll {options} 10.0.0.1 10.0.0.2 -- /etc/update"));

@@ -17,7 +17,7 @@ pub(crate) type Options = (&'static str, &'static str);
 pub(crate) const ROUND_ROBIN: Options = ("-s rr", "-g");
 pub(crate) const STICKY: Options = ("-s rr -p 3600", "-g");
 
-const WATCH: &str = "tcpcheck watch --rules /etc/rules --check http://10.0.1.100/ --interval 1 --retries 1";
+const WATCH: &str = "tcpcheck watch --rules /etc/rules --check http://10.0.1.100/ --retries 1";
 
 pub(crate) struct Site {
     pub(crate) client: Host,

@@ -14,9 +14,11 @@ fn service_that_a_typo_hides_stays_until_the_file_is_reloaded() {
         let previous = site.director.spawn(&format!("tcpcheck watch --ipvs --config {FILE}"));
         previous.wait_for_line("watching", 10 * SECONDS);
         previous.stop(5 * SECONDS);
+        // With --config, release 0.9.0 leaves its services in the kernel, but no running table.
+        site.director.ok(&["sh", "-c", "rm /run/lvs/rules-*.json"]);
         site.director.write(FILE, &rules.replace(right, wrong));
 
-        let _daemon = site.watch("");
+        let _daemon = site.watch("--via rip");
         site.director.ok("ipvsctl -a -t 10.0.0.100:8080 -r 10.0.0.2");
         assert_eq!(site.director.tcpcheck_status().checks, 1);
         assert_eq!(site.weights(), [(1, 1)], "{wrong}");

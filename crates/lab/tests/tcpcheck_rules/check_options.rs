@@ -33,7 +33,7 @@ fn status_names_an_unused_check_with_a_form_that_works() {
     let mut site = Site::new(&web(&[(1, 1), (2, 1)]));
     let daemon = site.watch("--check 10.0.0.100:8080 --via rip");
     let status = site.director.ok("tcpcheck status");
-    let (_, suggestion) = status.trim_end().rsplit_once("--check ").expect(&status);
+    let (_, suggestion) = status.lines().find_map(|line| line.rsplit_once("--check ")).expect(&status);
     daemon.stop(5 * SECONDS);
 
     let _daemon = site.watch(&format!("--check {suggestion} --via rip"));
@@ -56,9 +56,10 @@ fn start_and_dry_run_warn_about_what_cannot_work() {
     for (rules, options, warning) in [
         (String::new(), "", "has no service"),
         (web(&[(1, 1)]), "--check http://10.0.0.100:8008/", "--check 10.0.0.100:80=http://:8008/"),
-        (syslog.to_owned(), "--check udp://10.0.0.100:514", "add --check 10.0.0.100:514=ping://"),
         (web(&[(1, 1)]), "--slow-start 30s", "--slow-start has no effect"),
-        (web(&[(1, 1), (101, 1)]), "", "backup_only=1"),
+        (web(&[(1, 1)]), "--suspect-after 500ms", "--suspect-after"),
+        (web(&[(1, 1)]), "--hold-down-max 1m", "--hold-down-max has no effect"),
+        (web(&[(1, 1)]), "--check 10.0.0.100:80 --check-host shop.example", "--check-host has no effect"),
     ] {
         site.director.write(FILE, &rules);
         assert!(warnings(options).contains(warning), "{}", warnings(options));
@@ -66,8 +67,12 @@ fn start_and_dry_run_warn_about_what_cannot_work() {
         assert!(daemon.log().contains(warning), "{}", daemon.log());
         daemon.stop(5 * SECONDS);
     }
-    site.director.ok("sysctl -w net.ipv4.vs.backup_only=1");
-    assert_eq!(warnings(""), "");
+
+    // The host of a silent server is checked too, and vrrpd prevents a forwarding loop.
+    for (rules, options) in [(syslog, "--check udp://10.0.0.100:514"), (&web(&[(1, 1), (101, 1)]), "")] {
+        site.director.write(FILE, rules);
+        assert_eq!(warnings(options), "");
+    }
 }
 
 #[test]

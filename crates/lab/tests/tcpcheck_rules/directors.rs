@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::site::{FILE, WEB, listen, web};
 
 const CHECKS: &str = "--interval 5 --retries 0";
-const ROUTER: &str = "--interface ens192 --vrid 51 --vip 10.0.0.100 --nopreempt";
+const ROUTER: &str = "--interface ens192 --vrid 51 --vip 10.0.0.100";
 
 /// The switch, and the real servers 10.0.0.1 to 10.0.0.3.
 struct Network {
@@ -47,8 +47,9 @@ impl Network {
     }
 }
 
+/// Starts tcpcheck without shared drains, so that the drains of two directors can differ.
 fn watch(host: &Host, options: &str) -> Daemon {
-    let daemon = host.spawn(&format!("tcpcheck watch --rules {FILE} {options}"));
+    let daemon = host.spawn(&format!("tcpcheck watch --rules {FILE} --no-share-drains {options}"));
     daemon.wait_for_line("watching", 10 * SECONDS);
     daemon
 }
@@ -362,7 +363,7 @@ fn drain_and_resume_name_the_director_that_still_needs_them() {
 }
 
 #[test]
-fn drain_that_a_reboot_has_lost_becomes_a_warning_after_a_minute() {
+fn drain_that_a_reinstallation_has_lost_becomes_a_warning_after_a_minute() {
     let network = Network::new();
     let [rebooted, other] = network.twins();
     for twin in [&rebooted, &other] {
@@ -371,7 +372,7 @@ fn drain_that_a_reboot_has_lost_becomes_a_warning_after_a_minute() {
     rebooted.host.ok("vrrpd release --require-successor");
     rebooted.tcpcheck.stop(5 * SECONDS);
     rebooted.vrrpd.stop(5 * SECONDS);
-    assert_eq!(rebooted.host.sh("rm -r /run/lvs /run/vrrpd && ipvsadm -C").status, 0);
+    assert_eq!(rebooted.host.sh("rm -r /run/lvs /run/vrrpd /var/lib/lvs && ipvsadm -C").status, 0);
     let twins = [Director::start(rebooted.host, ROUTER), other];
     expect_on_both(&twins, "different drains");
     let warnings = |twin: &Director| problems(&json(&twin.host, "lvs-doctor"), "directors-differ");

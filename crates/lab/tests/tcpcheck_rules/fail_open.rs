@@ -228,9 +228,9 @@ fn manual_turns_it_on_while_all_health_pages_fail() {
 }
 
 #[test]
-fn slow_servers_stay_and_a_vanished_one_leaves_without_via_vip() {
+fn slow_servers_stay_and_a_vanished_one_leaves_with_via_rip() {
     let mut site = start(Checker::FailOpen);
-    site.directors[0].host.ok(&["sed", "-i", "s/--via vip//", OPTIONS_FILE]);
+    site.directors[0].host.ok(&["sed", "-i", "s/--rules/--via rip --rules/", OPTIONS_FILE]);
     site.directors[0].restart("tcpcheck");
     set_all(&site, Condition::HealthPageSlow);
     wait_for_kept(&site, 4);

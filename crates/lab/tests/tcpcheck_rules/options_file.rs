@@ -8,9 +8,8 @@ use lvs_protocol::options_file::PATH;
 use crate::site::{FILE, web, weights};
 use crate::web_site::WebSite;
 
-pub(crate) const CHECKS: &str =
-    "--rules /run/rules --check http://10.0.0.100/healthz --via vip --interval 1 --timeout 1";
-pub(crate) const ROUTER: &str = "--interface ens192 --vrid 51 --vip 10.0.0.100 --nopreempt --follow-checks";
+pub(crate) const CHECKS: &str = "--rules /run/rules --check http://10.0.0.100/healthz --timeout 1";
+pub(crate) const ROUTER: &str = "--interface ens192 --vrid 51 --vip 10.0.0.100";
 
 /// Starts both daemons, and waits until the director is master.
 pub(crate) fn start(site: &WebSite) -> [Daemon; 2] {
@@ -165,20 +164,25 @@ fn check_finds_the_configuration_however_the_options_name_it() {
 }
 
 #[test]
-fn check_and_start_warn_about_another_subnet_and_an_implied_port() {
+fn check_and_start_warn_about_an_implied_port() {
     let host = &Lab::new().host("director", &["10.0.0.101/24"]);
     host.nic("inner", &["10.1.0.2/24"]);
     host.write(FILE, "-A -t 10.0.0.100:80\n-a -t 10.0.0.100:80 -r 10.1.0.5:8080 -m\n");
     let checks = format!("--rules {FILE} --check 10.0.0.100:80=http:///healthz");
-    let router = format!("{ROUTER} --vip 10.1.0.1");
-    write_options(host, &checks, &router);
-    for (daemon, arguments, warning) in [
-        ("tcpcheck", format!("watch {checks}"), "requests port 80, but 10.1.0.5 serves port 8080"),
-        ("vrrpd", router, "10.1.0.1 is in the subnet of inner"),
-    ] {
-        expect(host, &format!("{daemon} check --options --strict"), 1, warning);
-        host.spawn(&format!("{daemon} {arguments}")).wait_for_line(warning, 10 * SECONDS);
-    }
+    let warning = "requests port 80, but 10.1.0.5 serves port 8080";
+    write_options(host, &checks, ROUTER);
+    expect(host, "tcpcheck check --options --strict", 1, warning);
+    host.spawn(&format!("tcpcheck watch {checks}")).wait_for_line(warning, 10 * SECONDS);
+}
+
+#[test]
+fn vip_in_another_subnet_goes_to_that_interface_without_a_warning() {
+    let host = &Lab::new().host("director", &["10.0.0.101/24"]);
+    host.nic("inner", &["10.1.0.2/24"]);
+    write_options(host, "", &format!("{ROUTER} --vip 10.1.0.1"));
+    expect(host, "vrrpd check --options --strict", 0, "0 warnings");
+    let _vrrpd = units::start(host, "vrrpd");
+    wait(20 * SECONDS, "both VIPs", || host.holds("10.0.0.100") && host.has_address("inner", "10.1.0.1/32"));
 }
 
 #[test]

@@ -5,6 +5,8 @@ use lab::{SECONDS, Signal, pause};
 use crate::site::{FILE, Site, WEB, web};
 
 const FOREIGN: &str = "-A -t 10.0.0.200:80 -s rr\n-a -t 10.0.0.200:80 -r 10.0.0.4:80 -g -w 1\n";
+/// A connection and a probe of the VIP.
+const CHECKS_PER_SERVER: usize = 2;
 
 /// Saves an edit together with a foreign service, and makes another edit.
 fn save_and_edit(site: &Site) {
@@ -23,7 +25,7 @@ fn edit_after_a_save_with_a_foreign_service_survives_a_restart() {
     let _daemon = site.watch("");
     assert_eq!(site.weights(), [(1, 1), (2, 1), (3, 1)]);
     let status = site.director.tcpcheck_status();
-    assert_eq!((status.checks, status.unsaved_changes), (4, Some(1)));
+    assert_eq!((status.checks, status.unsaved_changes), (4 * CHECKS_PER_SERVER, Some(1)));
 }
 
 #[test]
@@ -39,7 +41,7 @@ fn saved_service_of_another_tcpcheck_is_not_loaded() {
     daemon.kill();
     let _daemon = site.watch("");
     assert_eq!(site.weights(), [(1, 1), (2, 1), (3, 1)]);
-    assert_eq!(site.director.tcpcheck_status().checks, 3);
+    assert_eq!(site.director.tcpcheck_status().checks, 3 * CHECKS_PER_SERVER);
 }
 
 #[test]

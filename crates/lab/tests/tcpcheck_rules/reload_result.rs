@@ -52,7 +52,7 @@ fn manual_catches_slips_on_the_backup_and_loses_no_request() {
     let backup = &site.lab.host("backup", &["10.0.0.102/24"]);
     backup.write(FILE, &site.director.read(FILE));
     for host in [&site.director, backup] {
-        write_options(host, CHECKS, &format!("{ROUTER} --sync-connections"));
+        write_options(host, CHECKS, ROUTER);
     }
     let _daemons = (start(&site), units::DIRECTOR.map(|unit| units::start(backup, unit)));
     thread::scope(|scope| {

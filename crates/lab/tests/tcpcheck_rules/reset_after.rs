@@ -468,14 +468,14 @@ fn weight_0_for_a_failed_server_outlasts_its_repair_unless_it_was_only_restored(
 }
 
 #[test]
-fn deleted_service_turns_no_sysctl_on_and_loses_only_the_servers_that_do_not_return() {
+fn deleted_service_loses_only_the_idle_connections_of_servers_that_do_not_return() {
     let site = site_with_vip(false);
     let _daemon = site.start(WATCH);
     let (_other, pool) = connect_to_both(&site);
 
     site.director.ok("ipvsctl -D -t 10.0.0.100:80");
     pause(10 * SECONDS);
-    assert_eq!(sysctls(&site.director), [false, false]);
+    assert_eq!(sysctls(&site.director), [true, false], "busy clients get a reset");
     site.director.input("ipvsctl -R", &web(&[(1, 1)]));
 
     let connections = || site.director.read("/proc/net/ip_vs_conn").matches("ESTABLISHED").count();

@@ -76,19 +76,25 @@ fn first_start_needs_a_file_but_no_rules() {
     assert_eq!(site.director.run("tcpcheck watch --rules /run/missing").status, 2);
     let _daemon = site.watch("");
     site.director.input("ipvsctl -R", &web(&[(1, 1)]));
-    assert_eq!(site.director.tcpcheck_status().checks, 1);
+    assert_eq!(site.director.tcpcheck_status().checks, 2, "a connection and a probe of the VIP");
     let second = site.director.run(&format!("tcpcheck watch --rules {FILE}"));
     assert!(second.status == 1 && second.stderr.contains("another"), "{second}");
 }
 
 #[test]
-fn config_option_discards_the_running_table() {
+fn config_option_keeps_the_running_table_for_rules_and_discards_it_for_a_keepalived_conf() {
     let site = Site::new(&web(&[(1, 1)]));
     site.watch("").stop(5 * SECONDS);
     add(&site, 2);
-    let daemon = site.director.spawn(&format!("tcpcheck watch --ipvs --config {FILE}"));
-    daemon.wait_for_line("watching", 10 * SECONDS);
-    assert_eq!(site.saved(), web(&[(1, 1)]));
+    let conf = "virtual_server 10.0.0.100 80 {\nlb_algo wrr\nlb_kind DR\nprotocol TCP\nreal_server 10.0.0.1 80 {\n}\n}\n";
+
+    for (file, servers) in [(web(&[(1, 1)]), &[(1, 1), (2, 1)][..]), (conf.to_owned(), &[(1, 1)])] {
+        site.director.write(FILE, &file);
+        let daemon = site.director.spawn(&format!("tcpcheck watch --ipvs --config {FILE}"));
+        daemon.wait_for_line("watching", 10 * SECONDS);
+        assert_eq!(site.saved(), web(servers), "{file}");
+        daemon.stop(5 * SECONDS);
+    }
 }
 
 #[test]

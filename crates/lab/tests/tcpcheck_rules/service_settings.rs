@@ -40,7 +40,8 @@ fn failed_server_leaves_each_service_after_its_time_also_after_a_kill() {
 #[test]
 fn services_with_the_same_check_keep_their_own_retries() {
     let mut site = web_and_database();
-    let _daemon = site.watch(&format!("--check {DATABASE}=:80 --retries {DATABASE}=1000 --no-suspicion"));
+    let _daemon =
+        site.watch(&format!("--check {DATABASE}=:80 --retries {DATABASE}=1000 --no-suspicion --via rip"));
     // The first attempt of a check has no retries.
     wait(10 * SECONDS, "the first checks", || {
         let servers =

@@ -11,8 +11,7 @@ use crate::site::{FILE, weights};
 use crate::web_site::WebSite;
 
 /// No attempt times out during a test, so only the option can change a weight.
-const CHECKS: &str =
-    "--rules /run/rules --check http://10.0.0.100/healthz --via vip --interval 1 --timeout 300";
+const CHECKS: &str = "--rules /run/rules --check http://10.0.0.100/healthz --timeout 300";
 const OPTION: &str = "--suspect-after 500ms";
 const KEEPALIVED_CONF: &str = "
 virtual_server 10.0.0.100 80 {
@@ -141,6 +140,7 @@ fn overdue_server_with_sticky_clients_prevents_no_evacuation() {
 fn overdue_server_of_a_sticky_service_has_its_weight_while_a_roll_moves_sticky_clients() {
     for (persistence, expected, sysctl) in [("", DIVERTED, "0"), ("-p 600", BOTH, "2")] {
         let site = site_with_vip(true);
+        let _name_servers = site.lab.host("dns", &["10.0.0.3/24", "10.0.0.4/24"]);
         let dns = "-u 10.0.0.100:53";
         let other = format!("-A {dns} {persistence}\n-a {dns} -r 10.0.0.3\n-a {dns} -r 10.0.0.4\n");
         site.director.write(FILE, &(site.director.read(FILE) + &other));

@@ -1,4 +1,4 @@
-//! `--via vip` as a default: which servers it removes, and where it must not interfere.
+//! `--via vip` with `--rules`: which servers it removes, and where it must not interfere.
 
 use std::net::{SocketAddr, TcpListener};
 
@@ -53,7 +53,7 @@ fn probe_that_all_servers_fail_is_ignored() {
 }
 
 #[test]
-fn only_remote_servers_with_direct_routing_and_tcp_are_probed() {
+fn only_remote_tcp_servers_without_nat_are_probed() {
     let site = Site::new(
         "-A -t 10.0.0.100:80\n-a -t 10.0.0.100:80 -r 10.0.0.1 -g
          -A -t 10.0.0.110:80\n-a -t 10.0.0.110:80 -r 10.0.0.2:8080 -m
@@ -64,7 +64,10 @@ fn only_remote_servers_with_direct_routing_and_tcp_are_probed() {
     let daemon = site.watch("--via vip --timeout 1");
     assert_eq!(checks(&site, "10.0.0.100:80"), ["ask for 10.0.0.100:80 on 10.0.0.1"]);
     assert_eq!(checks(&site, "10.0.0.110:80"), ["connect to 10.0.0.2:8080"]);
-    assert_eq!(checks(&site, "10.0.0.120:80"), ["connect to 10.0.0.3:80"]);
+    assert_eq!(
+        checks(&site, "10.0.0.120:80"),
+        ["connect to 10.0.0.3:80", "ask for 10.0.0.120:80 on 10.0.0.3"]
+    );
     daemon.wait_for_line(WARNING, 20 * SECONDS);
     assert!(kernel_table(&site.director).services.values().all(|entry| entry.servers.len() == 1));
 
@@ -203,7 +206,7 @@ fn application_gets_no_connection_while_the_probe_passes() {
 #[test]
 fn loss_of_the_vip_on_all_servers_fails_only_the_status() {
     let site = WebSite::new();
-    let (director, _daemon) = (&site.director, site.start(WATCH));
+    let (director, _daemon) = (&site.director, site.start(&format!("{WATCH} --via vip")));
     director.ok("ip address add 10.0.0.100/32 dev ens192");
     let served_vips = || director.sh("cat /run/lvs/served-*").stdout;
     let before = served_vips();

@@ -8,7 +8,7 @@ use crate::site::{FILE, web, weights};
 
 /// The daemon with the checks of the README.
 pub(crate) const WATCH: &str =
-    "tcpcheck watch --rules /run/rules --check http://10.0.0.100/healthz --via vip --interval 1 --timeout 1";
+    "tcpcheck watch --rules /run/rules --check http://10.0.0.100/healthz --timeout 1";
 const NGINX: &str = "daemon off; master_process off; user root; pid /run/nginx.pid; events {}
     http { access_log off; server { listen 80; listen 9200; location /missing { return 404; }
     location /healthz { if (-f /run/unhealthy) { return 503; } return 200; } location / { return 200; } } }";

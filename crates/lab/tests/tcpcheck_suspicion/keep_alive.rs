@@ -48,7 +48,7 @@ impl Cluster {
         let rules = format!(
             "-A -t {VIP}:80 {options}\n-a -t {VIP}:80 -r 10.0.0.1 -g\n-a -t {VIP}:80 -r 10.0.0.2 -g\n"
         );
-        let flags = format!("--check http://{VIP}/healthz --via vip --interval 1s --timeout 1s");
+        let flags = format!("--check http://{VIP}/healthz --timeout 1s");
         let daemon = watch(&site, &rules, &flags);
         Self::new(site, daemon)
     }
@@ -146,7 +146,7 @@ fn mh_port_avoids_a_dead_server() {
 fn mh_port_avoids_two_hosts_that_vanish_together() {
     let site = web_servers(4);
     let servers = [1, 2, 3, 4].map(|n| format!("-a -t {VIP}:80 -r 10.0.0.{n} -g\n")).concat();
-    let flags = format!("--check http://{VIP}/healthz --via vip --interval 1s --timeout 1s");
+    let flags = format!("--check http://{VIP}/healthz --timeout 1s");
     let daemon = watch(&site, &format!("-A -t {VIP}:80 {MH_PORT}\n{servers}"), &flags);
     let mut cluster = Cluster::new(site, daemon);
     cluster.run_clients(5 * SECONDS);
