@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use lab::fixtures::example_cluster::FILE;
-use lab::fixtures::readme_setup::{RULES_FILE, SHARE_OPTION};
+use lab::fixtures::readme_setup::RULES_FILE;
 use lab::fixtures::{programs, units};
 use lab::{Daemon, Host, Lab, Line, SECONDS};
 use lvs_core::time::Time;
@@ -109,7 +109,7 @@ impl<'a> Machine<'a> {
         }
 
         let has_typo = mistake == Some(Mistake::MistypedOption);
-        let tcpcheck = self.tcpcheck_options() + if has_typo { " --retrys 3" } else { "" };
+        let tcpcheck = setup.tcpcheck_options.clone() + if has_typo { " --retrys 3" } else { "" };
         units::write_options(&self.host, &tcpcheck, &adapt(&setup.vrrpd_options, self.node));
 
         if setup.kind == Kind::Rules {
@@ -130,17 +130,6 @@ impl<'a> Machine<'a> {
             }
         }
         self.start_unit("vrrpd")
-    }
-
-    /// Returns the setup's options for tcpcheck. No row depends on [`SHARE_OPTION`], so a commit that lacks it plays without it.
-    fn tcpcheck_options(&self) -> String {
-        let options = &self.setup.tcpcheck_options;
-        if programs::other_commit().is_none() {
-            return options.clone();
-        }
-
-        let help = self.host.ok(&programs::resolve("tcpcheck watch --help"));
-        if help.contains(SHARE_OPTION) { options.clone() } else { options.replace(SHARE_OPTION, "") }
     }
 
     fn type_rules(&self) {

@@ -9,11 +9,13 @@ use lab::fixtures::example_cluster::{CONFIG, VIP};
 use lab::fixtures::manual::{between, block};
 use lab::fixtures::programs;
 use lab::fixtures::readme_setup::{
-    FAIL_OPEN_OPTIONS, FAST_SERVICE, RULES_FILE, SHARE_OPTION, STICKY_OPTION, fast_options, fast_tuning,
-    readme_options, with_check_options,
+    FAIL_OPEN_OPTIONS, FAST_SERVICE, RULES_FILE, STICKY_OPTION, fast_options, fast_tuning, readme_options,
+    with_check_options,
 };
 
 const DEFAULT_TIMEOUT_SECONDS: usize = 3;
+/// The default interval of a check that only connects.
+const TCP_INTERVAL_SECONDS: usize = 6;
 const CHECK_ATTEMPTS: usize = 3;
 
 /// The files of the manual's complete site, with HTTP in place of HTTPS.
@@ -198,7 +200,7 @@ impl Setup {
             name: "database",
             services: vec![Service::new(3306, &[S1, S2])],
             tcpcheck_options: format!(
-                "--rules {RULES_FILE} --check {VIP}:3306=http://:9200/ --via vip --interval 1s --reset-after 0"
+                "--rules {RULES_FILE} --check {VIP}:3306=http://:9200/ --reset-after 0"
             ),
             health_port: Some(9200),
             ..Self::twins()
@@ -222,9 +224,7 @@ impl Setup {
         Self {
             name: "priorities",
             tcpcheck_options: rules_with(""),
-            vrrpd_options: format!(
-                "--interface ens192 --vrid 51 --priority 100 --vip {VIP} --follow-checks --sync-connections"
-            ),
+            vrrpd_options: format!("--interface ens192 --vrid 51 --priority 100 --vip {VIP}"),
             health_port: None,
             ..Self::twins()
         }
@@ -247,7 +247,7 @@ impl Setup {
         );
         Self {
             name: "instance_file",
-            tcpcheck_options: rules_with(&format!("--check http://{VIP}/healthz")),
+            tcpcheck_options: rules_with(&format!("--check http://{VIP}/healthz --via rip")),
             vrrpd_options: "--follow-checks".to_owned(),
             keepalived_conf: Some(instance),
             ..Self::twins()
@@ -308,10 +308,9 @@ impl Setup {
         }
     }
 
-    /// Returns true if the clients include a proxy. They do with the README's options, and with their variants.
+    /// Returns true if the clients include a proxy. They do with a rules file, which resets the connections of a failed server.
     pub(crate) fn has_proxy(&self) -> bool {
-        let options = [SHARE_OPTION, FAIL_OPEN_OPTIONS, "--reset-after"];
-        options.iter().any(|option| self.tcpcheck_options.contains(option))
+        self.kind == Kind::Rules
     }
 
     /// Returns how many check intervals longer a silent server stays in service than with an interval and a timeout of 1 s.
@@ -321,8 +320,9 @@ impl Setup {
         }
 
         let timeout = self.longest_seconds("--timeout ").unwrap_or(DEFAULT_TIMEOUT_SECONDS);
-        CHECK_ATTEMPTS * (timeout - 1)
-            + self.longest_seconds("--interval ").map_or(0, |interval| interval - 1)
+        let default_interval = if self.health_port.is_some() { 1 } else { TCP_INTERVAL_SECONDS };
+        let interval = self.longest_seconds("--interval ").unwrap_or(default_interval);
+        CHECK_ATTEMPTS * (timeout - 1) + interval - 1
     }
 
     /// Returns the longest value of one of tcpcheck's options, for any service.
