@@ -12,7 +12,9 @@ fn expect_no_warning(host: &Host) {
         let text = output.to_string();
         let is_about_others =
             ["other director", "backup", "vrrpd", "confirm", "share"].iter().any(|word| text.contains(word));
-        assert!(output.status == 0 && !is_about_others && !text.contains("warning"), "{output}");
+        assert!(output.status == 0 && !is_about_others, "{output}");
+        // A roll warns that a TCP check may miss a broken release.
+        assert!(output.stderr.lines().all(|line| line.contains("has only a TCP check")), "{output}");
     }
 }
 

@@ -41,6 +41,8 @@ fn start_skips_bad_rules_and_reload_refuses_them() {
     let director = Director::new("-A -f 7\n");
     let (host, _server) = (&director.host, director.serve(80));
     director.watch("").stop(5 * SECONDS);
+    // Without this, the daemon would continue with the running table.
+    host.ok(&["sh", "-c", "rm /run/lvs/rules-*.json"]);
     host.write(FILE, "-A -f 7x\n");
     assert_eq!(host.run(TCPCHECK).status, 2, "no rule is valid");
 

@@ -468,7 +468,7 @@ fn weight_0_for_a_failed_server_outlasts_its_repair_unless_it_was_only_restored(
 }
 
 #[test]
-fn deleted_service_loses_only_the_idle_connections_of_servers_that_do_not_return() {
+fn deleted_service_resets_only_the_clients_of_servers_that_do_not_return() {
     let site = site_with_vip(false);
     let _daemon = site.start(WATCH);
     let (_other, pool) = connect_to_both(&site);
@@ -478,8 +478,11 @@ fn deleted_service_loses_only_the_idle_connections_of_servers_that_do_not_return
     assert_eq!(sysctls(&site.director), [true, false], "busy clients get a reset");
     site.director.input("ipvsctl -R", &web(&[(1, 1)]));
 
-    let connections = || site.director.read("/proc/net/ip_vs_conn").matches("ESTABLISHED").count();
-    wait(20 * SECONDS, "the end of one connection", || connections() == 1);
-    expect_sysctls(&site.director, [false, false]);
+    // This outlasts the time for which the daemon waits for the rest of a restored table.
+    pause(10 * SECONDS);
+    assert_eq!(site.director.read("/proc/net/ip_vs_conn").matches("ESTABLISHED").count(), 2);
     assert_eq!(errors(&pool), [ErrorKind::ConnectionReset]);
+
+    site.director.ok("ipvsctl -a -t 10.0.0.100:80 -r 10.0.0.2 -g");
+    expect_sysctls(&site.director, [false, false]);
 }
