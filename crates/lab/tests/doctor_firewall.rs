@@ -222,6 +222,8 @@ fn printed_commands_open_iptables_for_the_whole_cluster() {
 
     drop(connections);
     for address in ["10.0.0.11", "2001:db8::11"] {
+        // A director does not adopt the drain of a service's last server, so each needs the command.
+        first.run(&format!("tcpcheck drain {address}"));
         second.ok(&format!("tcpcheck drain {address} --wait 10s --skip-inactive"));
     }
 }

@@ -4,6 +4,7 @@ use std::net::TcpListener;
 
 use lab::fixtures::example_cluster::FILE;
 use lab::fixtures::readme_setup::RULES_FILE;
+use lab::fixtures::units::OPTIONS_FILE;
 
 use crate::cluster::{Cluster, connect};
 use crate::files::{Setup, VIP, append, edit};
@@ -36,6 +37,9 @@ fn unprepared_server_is_refused_and_attracts_no_client() {
     cluster.add_server(3, &[]);
     cluster.files.with_servers(&[1, 2, 3]).write(&cluster.master.host);
     cluster.without_failed_request(|| {
+        cluster.leaves_alone("-n", "refused").has_test("failed", PATH, "rs-prep up 10.0.0.111");
+        // Only the explicit probe keeps such a server out from the start.
+        edit(&cluster.master.host, OPTIONS_FILE, "--rules", "--via vip --rules");
         cluster.leaves_alone("-n", "passed").has_test("note", PATH, "rs-prep up 10.0.0.111");
         cluster.leaves_alone("--strict --yes", "refused").has_test("failed", PATH, "rs-prep up 10.0.0.111");
     });
