@@ -3,7 +3,7 @@
 use super::ledger::Span;
 use super::{Ledger, Seconds, State};
 use crate::storm::check::{Invariant, Violation};
-use crate::storm::plan::{Server, Service, Sysctl};
+use crate::storm::plan::{Director, Server, Service, Sysctl};
 
 /// A settling time of up to [`USUAL_SETTLING_TIME`], that of `--reset-after`, and a client's retransmissions all fit into this.
 const PATIENCE: Seconds = 70.0;
@@ -237,10 +237,13 @@ impl Move<'_> {
         is_removed || self.visits.iter().any(|visit| (fault.start - VISIT_TIME..around.1).contains(visit))
     }
 
-    /// vrrpd(8), "Sticky clients": the backup learns of a move only with connection sync from exactly one master.
+    /// vrrpd(8), "Sticky clients": the backup learns of a move only with connection sync from exactly one master, and
+    /// only if both run vrrpd.
     fn may_be_unknown_to_new_master(&self, ledger: &Ledger) -> bool {
         let Some(moved) = self.previous_move else { return false };
-        let is_corrected = ledger.site.is_on("sync") && !ledger.site.has_two_masters();
+        let is_corrected = ledger.site.is_on("sync")
+            && !ledger.site.has_two_masters()
+            && !ledger.site.runs_keepalived(Director::D2);
         let until = if is_corrected { moved + RELEARNING_TIME } else { ledger.now };
         ledger.between(&[State::Failover], None, (moved - VISIT_TIME, until)).next().is_some()
     }

@@ -79,9 +79,11 @@ fn another_programs_service_excuses_a_move_only_with_weight_0() {
 }
 
 #[test]
-fn failover_excuses_only_a_client_that_has_just_moved() {
-    let ledger = ledger(&[(State::Failover, None, 100.0, 10.0)]);
-    for (moved_at, is_excused) in [(97.0, true), (50.0, false)] {
+fn failover_excuses_only_a_client_whose_move_the_backup_cannot_know() {
+    for (settings, moved_at, is_excused) in
+        [("", 97.0, true), ("", 50.0, false), ("keepalived=1", 50.0, true), ("keepalived=1", 150.0, false)]
+    {
+        let ledger = ledger_of(settings, &[(State::Failover, None, 100.0, 10.0)]);
         let previous_move = Some(moved_at);
         let moved =
             Move { service: Service::Sticky, from: S1, last_seen: moved_at, visits: &[NOW], previous_move };

@@ -65,6 +65,8 @@ impl Site {
 
         let mut commands = Vec::new();
         for director in self.pair() {
+            // tcpcheck(8), EDITING THE TABLE MANUALLY: beside keepalived, only the edits of ipvsctl last.
+            let tool = if self.settings.runs_keepalived(director) { Tool::Ipvsctl } else { tool };
             for service in self.settings.services() {
                 let line = format!("{tool} {action} {} -r {}{options}", service.selector(), address(server));
                 commands.push((director, line));
