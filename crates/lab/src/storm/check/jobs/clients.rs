@@ -20,6 +20,8 @@ const SHORT_FAULT: Seconds = 25.0;
 const VISIT_TIME: Seconds = 4.0;
 /// vrrpd(8), "Sticky clients": the backup is correct about five seconds after a move.
 const RELEARNING_TIME: Seconds = 8.0;
+/// The kernel's connection sync sends a new connection within two seconds. This includes a margin.
+const SYNC_DELAY: Seconds = 3.0;
 
 /// How a client connects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +42,8 @@ pub(crate) struct Failure {
     pub(crate) server: Option<Server>,
     /// When the first of the requests began.
     pub(crate) since: Seconds,
+    /// When a pool has opened its connection.
+    pub(crate) opened: Option<Seconds>,
 }
 
 impl Failure {
@@ -62,6 +66,7 @@ impl Failure {
             || (!ledger.site.detects_hangs(self.service)
                 && ledger.held_since(&[State::Hung], self.server, self.since))
             || self.unchecked_until(ledger).is_some()
+            || self.is_too_new_for_sync(ledger)
             || ledger.held_since(&causes, self.server, period.0)
             || (suffers_from_rolls && ledger.held_since(&[State::Roll], None, period.0));
         Invariant::Lossless.require(is_explained, || format!("{} failed without a fault", self.client()))
@@ -93,6 +98,13 @@ impl Failure {
     fn unchecked_until(&self, ledger: &Ledger) -> Option<Seconds> {
         let ends = ledger.application_faults(self.server, (self.since, ledger.now)).map(|fault| fault.end);
         ends.reduce(Seconds::max).filter(|_| !ledger.site.detects_crashes(self.service))
+    }
+
+    /// keepalived hands no connections over, so its failover breaks the newest ones, as a power loss does.
+    fn is_too_new_for_sync(&self, ledger: &Ledger) -> bool {
+        let Some(opened) = self.opened else { return false };
+        let mut failovers = ledger.between(&[State::Failover], None, (opened, opened + SYNC_DELAY));
+        ledger.site.runs_keepalived(Director::D2) && failovers.any(|failover| failover.start >= opened)
     }
 
     fn patience(&self, ledger: &Ledger) -> Seconds {

@@ -34,7 +34,7 @@ fn may_move(ledger: &Ledger, visit: Seconds) -> bool {
 }
 
 fn pool_failure(since: Seconds) -> Failure {
-    Failure { kind: ClientKind::Pool, service: Service::Plain, server: Some(S1), since }
+    Failure { kind: ClientKind::Pool, service: Service::Plain, server: Some(S1), since, opened: None }
 }
 
 /// Returns the site's first table, with another entry for s1 in one service.
@@ -100,6 +100,17 @@ fn only_a_fault_of_its_own_server_excuses_a_pool() {
 }
 
 #[test]
+fn failover_may_break_only_a_new_connection_beside_keepalived() {
+    for (settings, opened, is_excused) in
+        [("keepalived=1", 193.0, true), ("keepalived=1", 190.0, false), ("", 193.0, false)]
+    {
+        let ledger = ledger_of(settings, &[(State::Failover, None, 195.0, 10.0)]);
+        let failure = Failure { opened: Some(opened), ..pool_failure(196.0) };
+        assert_eq!(failure.check_cause(&ledger).is_none(), is_excused, "{settings}, {opened}");
+    }
+}
+
+#[test]
 fn pool_must_leave_a_dead_server_only_with_reset_after() {
     let fault = [(State::Outage, Some(S1), 100.0, FOREVER), (State::Down, Some(S1), 100.0, FOREVER)];
     let is_stranded = |ledger: &Ledger| pool_failure(101.0).check_duration(ledger, true).is_some();
@@ -135,7 +146,8 @@ fn default_times_depend_on_the_check_and_on_persistence() {
 fn unchecked_service_may_keep_a_crashed_server_but_not_a_lost_host() {
     let [down, outage, off] =
         [State::Down, State::Outage, State::Off].map(|state| (state, Some(S1), 100.0, FOREVER));
-    let failure = Failure { kind: ClientKind::Proxy, service: Service::Udp, server: None, since: 101.0 };
+    let failure =
+        Failure { kind: ClientKind::Proxy, service: Service::Udp, server: None, since: 101.0, opened: None };
     let is_stranded =
         |settings, entries: &[Entry]| failure.check_duration(&ledger_of(settings, entries), true).is_some();
     assert!(!is_stranded("udp-unchecked=1", &[down, outage]));
@@ -166,7 +178,8 @@ fn pool_may_wait_forever_only_if_the_host_disappears_during_the_hang() {
 #[test]
 fn new_clients_must_avoid_a_hung_server_soon_with_suspect_after() {
     let fails = |settings, entries: &[Entry], since| {
-        let failure = Failure { kind: ClientKind::New, service: Service::Plain, server: None, since };
+        let failure =
+            Failure { kind: ClientKind::New, service: Service::Plain, server: None, since, opened: None };
         failure.check_cause(&ledger_of(&format!("health-page=1 {settings}"), entries)).is_some()
     };
     let hang = hang(190.0, FOREVER);

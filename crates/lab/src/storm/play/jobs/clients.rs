@@ -46,6 +46,8 @@ struct History {
     kind: ClientKind,
     service: Service,
     failing_since: Option<Seconds>,
+    /// When a pool has opened its latest connection.
+    opened: Option<Seconds>,
     is_counted: bool,
 }
 
@@ -135,6 +137,7 @@ impl<'a> Clients<'a> {
                 }
             };
             let (opened, mut server) = (self.site.now(), None);
+            history.opened = Some(opened);
             loop {
                 let began = self.site.now();
                 let mut answer = self.exchange(&socket, service, Some(POOL_REQUEST)).await;
@@ -242,10 +245,11 @@ impl<'a> Clients<'a> {
         answer: Result<Server, ErrorKind>,
         server: Option<Server>,
     ) {
-        let History { kind, service, .. } = *history;
+        let History { kind, service, opened, .. } = *history;
         let mut is_counted = false;
         if let Err(error) = answer {
-            let failure = Failure { kind, service, server, since: history.failing_since.unwrap_or(began) };
+            let failure =
+                Failure { kind, service, server, opened, since: history.failing_since.unwrap_or(began) };
             if history.failing_since.replace(failure.since).is_none() {
                 self.site.journal.note(format!("{} begins to fail: {error}", failure.client()));
                 self.site.report(failure.check_cause(&self.site.ledger()));
@@ -263,7 +267,7 @@ impl<'a> Clients<'a> {
 
 impl History {
     fn new(kind: ClientKind, service: Service) -> Self {
-        Self { kind, service, failing_since: None, is_counted: false }
+        Self { kind, service, failing_since: None, opened: None, is_counted: false }
     }
 }
 

@@ -65,6 +65,8 @@ impl DirectorHost {
         });
         host.write(config::path(&site), &config::render(&site, id, &ledger.file));
         if site.runs_keepalived(id) {
+            // keepalived would wait 10 s for the lookup of its host name.
+            host.write("/etc/hosts", &format!("127.0.0.1 localhost {id}\n"));
             host.write(PEER_FILE, &config::first_instance(&site, id));
         }
         let options = |program| options(&site, id, program);
