@@ -53,7 +53,8 @@ mod tests {
     #[test]
     fn unchecked_vip_is_also_listed_as_down() {
         let vip = IpAddr::from([10, 0, 0, 1]);
-        let report = VipReport { served: [(vip, false)].into(), unchecked: [vip].into() };
+        let report =
+            VipReport { served: [(vip, false)].into(), unchecked: [vip].into(), responding: [vip].into() };
         assert_eq!(vip_status_file::parse(&report.to_string()), report.served);
         assert_eq!(VipReport::parse(&report.to_string()), report);
     }

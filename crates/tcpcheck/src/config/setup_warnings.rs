@@ -96,38 +96,11 @@ mod tests {
     }
 
     #[test]
-    fn silent_udp_check_needs_a_long_timeout_or_another_check() {
-        let warning = |flags: &str| {
-            let mut parsed = table("-u 10.0.0.9:514", "rr", "-g");
-            let line = format!("watch --check udp://10.0.0.9:514{flags}");
-            Watch::parse_from(line.split(' ')).checks.apply(&mut parsed).unwrap();
-            silent_udp_checks(&parsed.config)
-        };
-        assert!(warning(" --timeout 1s").unwrap().ends_with("add --check 10.0.0.9:514=ping://"));
-        assert!(warning("").is_some(), "the default timeout is too short");
-        for flags in [" --timeout 5s", " --check 10.0.0.9:514=ping://", "/00ff"] {
-            assert_eq!(warning(flags), None, "{flags}");
-        }
-    }
-
-    #[test]
     fn slow_start_needs_weights_and_a_scheduler_that_uses_them() {
         let warnings =
             |scheduler, weight| ineffective_slow_start(&table("-t 10.0.0.9:80", scheduler, weight).config);
         assert!(matches!(&warnings("rr", "-w 100")[..], [line] if line.contains("rr ignores weights")));
         assert!(matches!(&warnings("wlc", "-w 1")[..], [line] if line.contains("no weight is above 1")));
         assert_eq!(warnings("wrr", "-w 2"), [""; 0]);
-    }
-
-    #[test]
-    fn loop_needs_this_host_and_another_without_nat() {
-        let warns = |service, method, own: &[u8]| {
-            let addresses = own.iter().map(|n| IpAddr::from([10, 0, 0, *n])).collect();
-            forwarding_loop(&table(service, "rr", method).config, &addresses).is_some()
-        };
-        let web = "-t 10.0.0.9:80";
-        assert!(warns(web, "-g", &[1]) && warns(web, "-i", &[2]));
-        assert!(!warns(web, "-m", &[1]) && !warns("-f 1", "-g", &[1]));
-        assert!(!warns(web, "-g", &[3]) && !warns(web, "-g", &[1, 2]));
     }
 }

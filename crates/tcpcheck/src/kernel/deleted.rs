@@ -232,7 +232,7 @@ mod tests {
 
     #[test]
     fn deleted_service_needs_the_sysctl_without_a_flush_until_it_returns() {
-        let id = (lvs_core::ipvs::table::ServiceKey::tcp([10, 0, 0, 9], 80), "10.0.0.1:80".parse().unwrap());
+        let id = (ServiceKey::tcp([10, 0, 0, 9], 80), "10.0.0.1:80".parse().unwrap());
         let mut deleted = Deleted::default();
         deleted.retire([id], Time::ZERO + Duration::from_secs(900));
         assert!(deleted.must_end(|_| false));

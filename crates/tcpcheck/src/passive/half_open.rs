@@ -73,10 +73,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_recent_half_open_connections_count() {
-        let server = |state| pending_at(&format!("TCP C6336401 9C40 0A000064 0050 0A000001 0050 {state}"));
-        assert_eq!(server("SYN_RECV 59"), Some([10, 0, 0, 1].into()));
-        assert_eq!(server("SYN_RECV 40"), None);
-        assert_eq!(server("ESTABLISHED 899"), None);
+    fn half_open_connections_are_counted_by_age() {
+        let mut counts = HalfOpen::default();
+        for state in ["SYN_RECV 59", "SYN_RECV 40", "ESTABLISHED 899"] {
+            counts.add(&format!("TCP C6336401 9C40 0A000064 0050 0A000001 0050 {state}"));
+        }
+        let server: Endpoint = "10.0.0.1:80".parse().unwrap();
+        assert_eq!((counts.recent(server.addr), counts.all(server)), (1, 2));
     }
 }

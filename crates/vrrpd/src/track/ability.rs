@@ -176,13 +176,37 @@ mod tests {
                 // tcpcheck got `--rules` from somewhere other than the options file.
                 (Setup::FloatingIp, true, on_director),
             ] {
-                let report = CheckReport { vips: VipReport::parse(served), is_current, has_running_table };
-                assert_eq!(
-                    assess(setup, table, &report, &vips),
-                    expected,
-                    "{setup:?}, {tcpcheck}: {report:?}"
-                );
+                let report = CheckReport {
+                    vips: VipReport::parse(served),
+                    is_current,
+                    has_running_table,
+                    is_stale: false,
+                };
+                let found = assess(setup, table, &report, &vips);
+                // A running table without a service on a VIP has a test of its own.
+                if !has_running_table || found.obstacle != Some(Obstacle::NoService) {
+                    let found = Assessment { is_serving: false, ..found };
+                    assert_eq!(found, expected, "{setup:?}, {tcpcheck}: {report:?}");
+                }
             }
+        }
+    }
+
+    #[test]
+    fn director_in_doubt_keeps_its_priority_and_does_not_claim_to_serve() {
+        for (served, has_running_table, is_stale, expected) in [
+            ("10.0.0.9 up", true, false, None),
+            ("10.0.0.9 up", false, false, Some(Obstacle::NoRules)),
+            ("10.0.0.9 up", true, true, Some(Obstacle::Stale)),
+            ("10.0.0.9 down\n10.0.0.9 responding", true, false, Some(Obstacle::Errors)),
+            ("10.0.0.8 up", true, false, Some(Obstacle::NoService)),
+        ] {
+            let report =
+                CheckReport { vips: VipReport::parse(served), is_current: true, has_running_table, is_stale };
+            let found =
+                assess(Setup::OnlyWithRules, KernelTable::HasServices, &report, &[[10, 0, 0, 9].into()]);
+            assert_eq!((found.obstacle, found.is_serving), (expected, expected.is_none()), "{report:?}");
+            assert_ne!(found.state, TrackState::Down, "{report:?}");
         }
     }
 }

@@ -383,6 +383,8 @@ mod tests {
             check: 0,
             started: Time::ZERO,
             rip,
+            next_hop: rip,
+            is_tunneled: false,
             link: 2,
             resolver: from.addr,
             from,

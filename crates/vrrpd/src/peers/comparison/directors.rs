@@ -255,6 +255,7 @@ mod tests {
             (name.to_owned(), Interface { instances: vec![id], subnets: vec![subnet.parse().unwrap()] })
         };
         let own = Summary {
+            serving: BTreeMap::new(),
             vips: [instance(first, &[1, 2, 200]), instance(second, &[3])].into(),
             interfaces: [interface("eth0", first, "10.0.0.0/24"), interface("eth1", second, "10.0.0.0/25")]
                 .into(),
