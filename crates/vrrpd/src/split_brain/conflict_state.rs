@@ -35,6 +35,8 @@ pub struct ConflictState {
     /// The time of the last gratuitous ARP that another host sent from this router's virtual MAC address.
     pub(super) vmac_announced: Option<Time>,
     pub(super) gateway: GatewayCheck,
+    /// True if this master has taken over from one that it used to hear.
+    pub(super) has_lost_master: bool,
     direct_targets: Vec<Mac>,
 }
 

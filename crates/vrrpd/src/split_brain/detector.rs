@@ -70,9 +70,11 @@ impl Detector {
         self.state(instance).is_some_and(|state| state.conflicts().next().is_some())
     }
 
-    /// Returns true if a master has heard neither the gateway nor another router since its takeover.
+    /// Returns true if a master has heard neither the gateway nor another router since it lost its predecessor. One that
+    /// never had any may only have a silent gateway.
     pub fn is_isolated(&self, instance: &Instance) -> bool {
-        self.state(instance).is_some_and(|state| matches!(state.gateway, GatewayCheck::Isolated(_)))
+        self.state(instance)
+            .is_some_and(|state| state.has_lost_master && matches!(state.gateway, GatewayCheck::Isolated(_)))
     }
 
     /// The time at which [`Self::tick`] must be called. It is never due in [`Mode::Off`], so no socket is opened.
@@ -97,6 +99,7 @@ impl Detector {
             if matches!(cause, Cause::Silence { .. } | Cause::MasterLost { .. }) {
                 state.gateway = GatewayCheck::Due;
             }
+            state.has_lost_master = matches!(cause, Cause::MasterLost { .. });
             state.since = now;
             state.schedule.start(now);
         }
