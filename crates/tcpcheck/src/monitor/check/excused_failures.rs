@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use lvs_core::ipvs::table::ServiceKey;
@@ -19,11 +20,18 @@ pub(crate) struct Excuses {
     hosts: HashSet<IpAddr>,
     /// When a server that gets clients last had a valid certificate, by service.
     valid_certificates: HashMap<ServiceKey, Time>,
+    /// Since when each check has found an expired certificate.
+    expired_since: HashMap<Arc<Task>, Time>,
 }
 
 impl Excuses {
     pub(crate) fn new(now: Time) -> Self {
-        Self { started: now, hosts: HashSet::new(), valid_certificates: HashMap::new() }
+        Self {
+            started: now,
+            hosts: HashSet::new(),
+            valid_certificates: HashMap::new(),
+            expired_since: HashMap::new(),
+        }
     }
 
     /// Returns the outcome that counts for an attempt. A failure that does not count is kept for the status.
@@ -87,6 +95,7 @@ impl Excuses {
     ) -> bool {
         let service = |id: &ServerId| monitor.services[id.vs].keys().first().copied();
         if matches!(outcome, Outcome::Pass { .. }) {
+            self.expired_since.remove(&check.key.task);
             let serving = check.servers.iter().filter(|id| gets_clients(monitor, **id));
             self.valid_certificates.extend(serving.filter_map(service).map(|key| (key, now)));
         }
@@ -94,12 +103,16 @@ impl Excuses {
             return false;
         }
 
+        // An earlier pass proves nothing, because the servers often share one certificate.
+        let since = *self.expired_since.entry(Arc::clone(&check.key.task)).or_insert(now);
         // Within this time, every other server has had an attempt.
         let round = check.key.schedule.interval + check.key.schedule.timeout;
         if now.since(self.started) < round && !check.state.is_up() {
             return false;
         }
-        let has_valid = |key| self.valid_certificates.get(&key).is_some_and(|seen| now.since(*seen) < round);
+        let has_valid = |key| {
+            self.valid_certificates.get(&key).is_some_and(|seen| *seen > since && now.since(*seen) < round)
+        };
         !check.servers.iter().filter_map(service).all(has_valid)
     }
 }
