@@ -26,6 +26,7 @@ use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::allowed_scripts::Programs;
 use crate::checks::Task;
+use crate::checks::http::HttpCheck;
 use crate::checks::outcome::{Outcome, Reason};
 use crate::commands::client::real_servers;
 use crate::commands::explain::advice::Setup;
@@ -110,7 +111,12 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
         let task = format!("{} {}", check.key.task, check.key.schedule);
         let mut reporter = Reporter::begin(out.as_mut(), task, services(&config, check, &ours))?;
         let has_passed = match &*check.key.task {
-            Task::Http(http) => http_trace::explain(http, check.key.schedule.timeout, setup, &mut reporter)?,
+            Task::Http(http) => http_trace::explain(
+                &as_in_daemon(http, &check.key.task),
+                check.key.schedule.timeout,
+                setup,
+                &mut reporter,
+            )?,
             _ => once(&config, &check.key, &programs, setup, &mut reporter)?,
         };
         report.passed &= has_passed || check.key.task.needs_proof() && !is_down_in_daemon(&check.key.task);
@@ -127,6 +133,11 @@ fn daemon_options(path: &str, checks: &CheckOptions) -> Options {
     let via = config::via_vip::effective(checks.via, has_rules);
     let timings = has_rules.then(|| checks.timings());
     Options { via, own_addresses: own_addresses(via, has_rules), timings, ..Options::default() }
+}
+
+/// Whether an expired certificate counts depends on the other servers, which only the daemon knows.
+fn as_in_daemon(http: &HttpCheck, task: &Task) -> Arc<HttpCheck> {
+    Arc::new(HttpCheck { rejects_expired: http.rejects_expired && is_down_in_daemon(task), ..http.clone() })
 }
 
 /// Returns true if this check keeps a server out in the running daemon.

@@ -169,11 +169,10 @@ impl<W: Write> Steps<'_, W> {
 
 fn describe_validity(period: &RangeInclusive<SystemTime>, now: SystemTime) -> String {
     let (start, end) = (format_rfc3339_seconds(*period.start()), format_rfc3339_seconds(*period.end()));
-    let effect = "a browser rejects it, but the check does not";
     if now > *period.end() {
-        format!("it EXPIRED at {end}: {effect}")
+        format!("it EXPIRED at {end}: a browser rejects it")
     } else if now < *period.start() {
-        format!("it is NOT VALID before {start}: {effect}")
+        format!("it is NOT VALID before {start}: a browser rejects it, but the check does not")
     } else {
         format!("it expires at {end}")
     }
