@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use lvs_core::conf::model::{HmacMode, Reference, Script};
 use lvs_protocol::plan::{AdvertRules, Section, Setting, Settings, digest, digest_of_fields};
 
-use super::{DaemonConfig, Spec, Vip};
+use super::{Choice, DaemonConfig, Spec, Vip};
 use crate::protocol::packet::Version;
 
 /// The member of the global section that exists if connections are synchronized.
@@ -79,7 +79,9 @@ fn global_section(config: &DaemonConfig) -> Section {
 
     let mut members = BTreeMap::new();
     let of_instance = config.instances.iter().find_map(|spec| spec.sync_daemon.as_ref());
-    if let Some(sync_daemon) = sync_daemon.as_ref().or(of_instance) {
+    let is_default = config.safeguards.is_some_and(|chosen| chosen.sync_connections == Choice::Default);
+    let implied = config.instances.first().filter(|_| is_default).map(Spec::implied_sync_daemon);
+    if let Some(sync_daemon) = sync_daemon.as_ref().or(of_instance).or(implied.as_ref()) {
         members.insert(CONNECTION_SYNC.to_owned(), digest_of_fields(sync_daemon));
     }
     Section {

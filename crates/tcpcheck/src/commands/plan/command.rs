@@ -12,7 +12,9 @@ use lvs_core::desired;
 use lvs_core::sys::netlink::ipvs;
 use lvs_core::sys::output::Results;
 use lvs_protocol::candidates::Kind;
-use lvs_protocol::options_file::{CheckCommand, Daemon, Invocation, PlanError, PlannedOptions, Presence};
+use lvs_protocol::options_file::{
+    ChangedOption, CheckCommand, Daemon, Invocation, PlanError, PlannedOptions, Presence,
+};
 use lvs_protocol::plan::{
     Difference, Health, Plan, RunningServices, Service, Settings, UnsavedEdits, digest,
 };
@@ -50,7 +52,7 @@ fn plan() -> anyhow::Result<Plan<Service>> {
         Err(PlanError::Invalid(why)) => return Err(UsageError(why.to_string()).into()),
         Err(e) => return Err(e.into()),
     };
-    let PlannedOptions { options, have_changed, other_changes, obstacle, warnings } = planned;
+    let PlannedOptions { options, have_changed, mut other_changes, obstacle, warnings } = planned;
     let mut args = options.with_implied();
     args.braces = presence.compatibility().into();
     args.id.apply();
@@ -71,6 +73,11 @@ fn plan() -> anyhow::Result<Plan<Service>> {
     plan.running = running.services;
     if let Some(loaded) = loaded.filter(|_| plan.has_changed) {
         plan.differences = differences(loaded, &summarize(&config));
+        // Without this option, the default may still share the drains.
+        let is_default = |option: &ChangedOption| {
+            option.name == "share-drains" && !args.share_drains && args.shares_drains()
+        };
+        other_changes.iter_mut().for_each(|options| options.retain(|option| !is_default(option)));
         plan.differences.extend(option_differences::describe(other_changes, plan.planned.len()));
         plan.differences.dedup();
         add_connections(&mut plan.running);

@@ -12,7 +12,7 @@ use lvs_core::sys::file;
 use lvs_core::time::parse_duration;
 
 use super::validate_options::read_host;
-use crate::config::{Choice, DaemonConfig, Spec, Vip};
+use crate::config::{Choice, DaemonConfig, Safeguards, Spec, Vip};
 use crate::host::vip_subnets;
 use crate::protocol::packet::{Auth, Version};
 use crate::protocol::params::Params;
@@ -106,6 +106,10 @@ impl RouterArgs {
         self.validate()?;
         Ok(DaemonConfig {
             instances: vec![self.spec(interface, vrid, self.auth()?)],
+            safeguards: Some(Safeguards {
+                sync_connections: self.sync_choice(),
+                follow_checks: Choice::Default,
+            }),
             ..DaemonConfig::default()
         })
     }
