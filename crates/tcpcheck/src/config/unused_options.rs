@@ -13,6 +13,13 @@ pub(crate) fn suspect_after(config: &Config, limits: &PerService<Duration>) -> V
     let mut affected: [Vec<&VirtualServer>; OBSTACLES.len()] = Default::default();
     for (service, keys) in config.virtual_servers.iter().zip(desired::keys(config)) {
         let Some(limit) = limits.get(&keys).filter(|_| !service.real_servers.is_empty()) else { continue };
+        // A long time of its own is the way to exempt a service.
+        if limits.own(&keys).is_some()
+            && exceeds_timeouts(service, limit)
+            && requests(service).next().is_some()
+        {
+            continue;
+        }
         if let Some(index) = OBSTACLES.iter().position(|(applies, _)| applies(service, limit)) {
             affected[index].push(service);
         }
@@ -34,10 +41,7 @@ const OBSTACLES: [(Obstacle, &str); 4] = [
         |service, _| matches!(service.scheduler.as_str(), "sh" | "mh" | "dh"),
         "with a hashing scheduler, because the directors would hash differently; remove it, or use wrr or wlc",
     ),
-    (
-        |service, limit| requests(service).all(|check| limit >= *check.probe.timeout),
-        "unless it is shorter than the timeout of the check; lower it",
-    ),
+    (exceeds_timeouts, "unless it is shorter than the timeout of the check; lower it"),
     (
         |service, _| has_dominant_server(&service.real_servers),
         "on a server with more than half of the weight; add servers, or even out the weights",
@@ -56,6 +60,10 @@ fn requests(service: &VirtualServer) -> impl Iterator<Item = &Check> {
         CheckKind::Udp(udp) => udp.reply.is_some(),
         CheckKind::Tcp | CheckKind::Ping | CheckKind::File(_) | CheckKind::Bfd(_) => false,
     })
+}
+
+fn exceeds_timeouts(service: &VirtualServer, limit: Duration) -> bool {
+    requests(service).all(|check| limit >= *check.probe.timeout)
 }
 
 fn has_dominant_server(servers: &[RealServer]) -> bool {
