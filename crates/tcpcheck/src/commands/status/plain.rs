@@ -19,11 +19,11 @@ pub(crate) fn render(status: &Status) -> String {
             let _ = writeln!(out, "  by hand: {rule}");
         }
     }
-    out + &remarks(status)
+    out + &remarks(status) + &safeguards::describe(&status.safeguards)
 }
 
 /// Returns a remark for each unreachable VIP, service that fails open, disabled or unused check and failed notify script, and
-/// for unsaved changes and the safeguards.
+/// for unsaved changes.
 pub(super) fn remarks(status: &Status) -> String {
     let mut out = silent_vips(status);
     for service in status.services.iter().filter(|service| service.vip_unreachable) {
@@ -58,7 +58,7 @@ pub(super) fn remarks(status: &Status) -> String {
         let changes = pluralize(count, "unsaved change");
         let _ = writeln!(out, "{changes}, which a reboot loses; save the table with 'ipvsctl save'");
     }
-    out + &status.notify.to_string() + &safeguards::describe(&status.safeguards)
+    out + &status.notify.to_string()
 }
 
 /// Names the servers that may lack each VIP. The remedy has its own line, so that a terminal does not wrap the command.

@@ -1,6 +1,7 @@
 //! The output of `tcpcheck status` on a terminal: a colored table of at most 80 columns with health and connections.
 
 use lvs_core::text::{plain, wrap};
+use lvs_protocol::safeguards;
 use lvs_protocol::tcpcheck::{Server, Service, Status};
 
 use crate::commands::status::plain::{remarks, seconds_in_state, span, state};
@@ -26,6 +27,9 @@ pub(in crate::commands) fn render(status: &Status, color: bool) -> String {
     status.services.iter().for_each(|service| table.add_service(service));
     for failure in remarks(status).lines() {
         table.add_wrapped(0, failure, Some(RED));
+    }
+    for line in safeguards::describe(&status.safeguards).lines() {
+        table.add_wrapped(0, line, Some(DIM));
     }
     table.out
 }
