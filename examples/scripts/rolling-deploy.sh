@@ -25,11 +25,15 @@ shift
 # Without these settings, a drained server still gets persistent clients, and
 # clients that reuse the port of a closed connection. A setting that is already
 # on may belong to tcpcheck's --reset-after, which turns it off again.
+# With that safeguard, tcpcheck alone sets the second one, even after a failure.
+names=(net.ipv4.vs.expire_quiescent_template)
+[[ $(tcpcheck status || true) = *'safeguards: reset-after'* ]] ||
+  names+=(net.ipv4.vs.expire_nodest_conn)
 to_restore=
 trap '[ -z "$to_restore" ] || sysctl -q --load=- <<<"$to_restore"' EXIT
 turn_settings_on() {
   local name
-  for name in net.ipv4.vs.expire_quiescent_template net.ipv4.vs.expire_nodest_conn; do
+  for name in "${names[@]}"; do
     if [ "$(sysctl -n "$name")" = 0 ]; then
       to_restore+="$name=0"$'\n'
       sysctl -qw "$name=1"
