@@ -84,7 +84,7 @@ fn director(lab: &Lab, number: u8, scheduling: &str, options: &str) -> (Host, Da
     host.ok("ip route add default via 10.0.0.254");
     let servers = [1, 2].map(|n| format!("-a -t 10.0.1.100:80 -r 10.0.0.{n} -g\n")).concat();
     host.write("/etc/rules", &format!("-A -t 10.0.1.100:80 {scheduling}\n{servers}"));
-    let checks = "--check http://10.0.1.100/healthz --reset-after 2m";
+    let checks = "--check http://10.0.1.100/healthz --via vip --interval 1s --reset-after 2m";
     let tcpcheck = host.spawn(&format!("tcpcheck watch --rules /etc/rules {checks} {options}"));
     tcpcheck.wait_for_line("watching", 10 * SECONDS);
     (host, tcpcheck)
