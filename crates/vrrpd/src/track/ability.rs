@@ -203,8 +203,7 @@ mod tests {
         ] {
             let report =
                 CheckReport { vips: VipReport::parse(served), is_current: true, has_running_table, is_stale };
-            let found =
-                assess(Setup::OnlyWithRules, KernelTable::HasServices, &report, &[[10, 0, 0, 9].into()]);
+            let found = assess(Setup::OnlyWithRules, HasServices, &report, &[[10, 0, 0, 9].into()]);
             assert_eq!((found.obstacle, found.is_serving), (expected, expected.is_none()), "{report:?}");
             assert_ne!(found.state, TrackState::Down, "{report:?}");
         }
