@@ -16,7 +16,6 @@ mod local_addresses;
 pub(crate) mod reload;
 mod requests;
 mod rules;
-mod safeguards;
 mod save_and_restore;
 mod scale_out;
 pub(crate) mod served_vips_file;

@@ -390,7 +390,7 @@ impl Engine {
                     self.timers.set(check, (*since + slot.timeout).min(now + via_vip::RETRANSMIT_INTERVAL));
                 }
                 State::InFlight(Running::Host(_), _) => {
-                    self.report(check, Outcome::Fail(Reason::NoArpReply), now, done)
+                    self.report(check, Outcome::Fail(Reason::NoArpReply), now, done);
                 }
                 State::InFlight(Running::Ping(_), _) => {
                     let outcome = Outcome::Fail(Reason::Silent(slot.timeout));

@@ -21,7 +21,7 @@ use lvs_core::time::{Time, earliest};
 use lvs_protocol::options_file::Scope;
 use lvs_protocol::plan::Settings;
 
-use crate::config::ConfigSource;
+use crate::config::{ConfigSource, RealtimeConfig};
 use crate::daemon::reload::Reload;
 use crate::daemon::sync_group_events::GroupChanges;
 use crate::host::reconciler::Reconciler;
@@ -98,12 +98,12 @@ impl ProcessState {
     pub(super) fn new(
         compatibility: Compatibility,
         lifecycle_scripts: LifecycleScripts,
-        realtime: Realtime,
+        realtime: RealtimeConfig,
     ) -> Self {
         Self {
             compatibility,
             lifecycle_scripts,
-            realtime,
+            realtime: Realtime::new(realtime),
             state_changed: true,
             reload_scope: Scope::Config,
             reload_result: None,

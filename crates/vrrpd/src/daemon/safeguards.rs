@@ -4,14 +4,21 @@ use lvs_core::time::Time;
 use lvs_protocol::safeguards::Safeguard;
 
 use super::Daemon;
-use crate::config::{Balanced, Choice, ConfigSource};
+use crate::config::{Balanced, ConfigSource, Safeguards};
 use crate::instance::Instance;
 use crate::peers::ImpliedSync;
 
 impl<S: ConfigSource> Daemon<S> {
-    pub(super) fn start_implied_sync(&mut self, choice: Choice) {
-        let Some(Instance { spec, .. }) = self.instances.first_mut() else { return };
-        let sync = ImpliedSync::start(choice, spec, self.reconciler.owned_sync_daemons(), &self.network.host);
+    pub(super) fn start_implied_sync(&mut self, chosen: Option<Safeguards>) {
+        let (Some(chosen), Some(Instance { spec, .. })) = (chosen, self.instances.first_mut()) else {
+            return;
+        };
+        let sync = ImpliedSync::start(
+            chosen.sync_connections,
+            spec,
+            self.reconciler.owned_sync_daemons(),
+            &self.network.host,
+        );
         spec.sync_daemon = sync.daemon(spec);
         self.implied_sync = Some(sync);
     }

@@ -16,7 +16,7 @@ use lvs_protocol::vrrpd::run_dir::{self, RunDir};
 
 use super::{Daemon, ProcessState, Wakeup};
 use crate::config::notify::NotifyConfig;
-use crate::config::{Balanced, ConfigSource, StaticConfig, summarize};
+use crate::config::{Balanced, ConfigSource, Safeguards, StaticConfig, summarize};
 use crate::daemon::start_error::{StartError, check_interfaces};
 use crate::daemon::sync_group_events::GroupChanges;
 use crate::host::reconciler::Reconciler;
@@ -27,7 +27,6 @@ use crate::instance::{Deadlines, Instance, configured_specs};
 use crate::notify::delivery_queue::NotifyQueue;
 use crate::notify::notifier::Notifier;
 use crate::peers::{self, Handover};
-use crate::process::realtime::Realtime;
 use crate::process::vrid_lock::VridLocks;
 use crate::record::Recording;
 use crate::record::writer::Recorder;
@@ -76,7 +75,7 @@ impl<S: ConfigSource> Daemon<S> {
             opened.map_err(|e| StartError::io("open the event loop", &e))?;
 
         let instances: Vec<Instance> = config.instances.into_iter().map(Instance::new).collect();
-        let realtime = Realtime::new(config.realtime);
+        let process = ProcessState::new(config.compatibility, config.lifecycle_scripts, config.realtime);
         let mut daemon = Self {
             source,
             settings,
@@ -84,7 +83,7 @@ impl<S: ConfigSource> Daemon<S> {
             dump_files: config.dump_files,
             dumped_settings: config.dumped_settings,
             poll,
-            process: ProcessState::new(config.compatibility, config.lifecycle_scripts, realtime),
+            process,
             deadlines: vec![Deadlines::default(); instances.len()],
             instances,
             groups: GroupChanges::default(),
@@ -101,20 +100,21 @@ impl<S: ConfigSource> Daemon<S> {
             vrid_locks,
         };
 
-        daemon.prepare_host(saved, &config.static_config)?;
-        config.safeguards.inspect(|chosen| daemon.start_implied_sync(chosen.sync_connections));
+        daemon.prepare_host(saved, &config.static_config, config.safeguards)?;
         daemon.start_instances(&config.tracked, &config.notify, config.sync_daemon, config.balanced)?;
         daemon.runtime.systemd.ready();
 
-        // Frees the memory used for parsing and for the link dump. Code that a takeover needs stays in the page cache.
-        drop((config.tracked, config.notify));
-        memory::trim();
-        memory::drop_code_pages();
+        free_memory((config.tracked, config.notify));
         Ok(daemon)
     }
 
     /// Removes what the previous run left behind, and sets the VMACs and the static addresses, routes and rules.
-    fn prepare_host(&mut self, saved: SavedState, static_config: &StaticConfig) -> Result<(), StartError> {
+    fn prepare_host(
+        &mut self,
+        saved: SavedState,
+        static_config: &StaticConfig,
+        safeguards: Option<Safeguards>,
+    ) -> Result<(), StartError> {
         let specs = configured_specs(&self.instances);
         self.reconciler.recover(saved, static_config, &specs, &mut self.network, &mut self.vrid_locks)?;
         if Handover::clean(&mut self.network.rtnl).map_err(anyhow::Error::msg)? > 0 {
@@ -122,6 +122,7 @@ impl<S: ConfigSource> Daemon<S> {
         }
         self.reconciler.configure(static_config, &self.instances, &mut self.network, clock::now());
         self.reconciler.settle(&mut self.network);
+        self.start_implied_sync(safeguards);
         Ok(())
     }
 
@@ -149,6 +150,13 @@ impl<S: ConfigSource> Daemon<S> {
         self.update_sync_daemons();
         Ok(())
     }
+}
+
+/// Frees the memory used for parsing and for the link dump. Code that a takeover needs stays in the page cache.
+fn free_memory(parsed: (TrackedBlocks, NotifyConfig)) {
+    drop(parsed);
+    memory::trim();
+    memory::drop_code_pages();
 }
 
 fn record_to(path: &Path) -> anyhow::Result<Recorder> {

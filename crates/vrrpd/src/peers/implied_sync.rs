@@ -134,7 +134,7 @@ impl ImpliedSync {
         if sysctl.value() == Some(from) {
             match sysctl.write(to) {
                 Ok(()) if is_needed => {
-                    log::info!("this host is also a real server, so it forwards only as the master")
+                    log::info!("this host is also a real server, so it forwards only as the master");
                 }
                 Ok(()) => log::info!("{sysctl} is off again"),
                 Err(e) => log::debug!("{e}"),

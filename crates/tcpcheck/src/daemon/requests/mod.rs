@@ -1,6 +1,7 @@
 //! Responds to the requests on the control socket.
 
 mod drain;
+mod safeguards;
 
 use anyhow::bail;
 use lvs_core::runtime::daemon::control_socket;
@@ -8,6 +9,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::time::Time;
 use lvs_protocol::options_file::Scope;
+use lvs_protocol::shared_drains::Confirmations;
 use lvs_protocol::tcpcheck::{DrainMode, Request, RequestError, Status, encode_response};
 
 use super::Daemon;
@@ -18,7 +20,6 @@ use crate::control::roll_state::roll_state;
 use crate::control::services_json::running_services;
 use crate::control::status_json::{mask_options, show_in_service, snapshot};
 use crate::control::{metrics, readiness};
-use crate::daemon::safeguards;
 use crate::monitor::check::changed_checks;
 use crate::passive::connection_counts::Counts;
 
@@ -78,12 +79,7 @@ impl Daemon {
             Request::BeginEvacuation(_) | Request::RollState(_) if self.kernel.is_none() => {
                 bail!(RequestError::NoTable)
             }
-            Request::Confirmations => {
-                // Unless the admin expects a peer, a director that has never had one waits for none.
-                let is_expected = self.source.args.share_drains;
-                let sharing = self.sharing.as_mut().filter(|sharing| is_expected || !sharing.is_alone(now));
-                serde_json::to_string(&sharing.map(|sharing| sharing.confirmations(monitor.drains(), now)))?
-            }
+            Request::Confirmations => serde_json::to_string(&self.confirmations(now))?,
             Request::Checked(server, age) => readiness::respond(monitor, server, Some(now - age)),
             Request::Serving(server) => readiness::respond(monitor, server, None),
             Request::RollState(_) if self.announcement.is_some() => bail!(RequestError::ActiveActive),
@@ -104,6 +100,13 @@ impl Daemon {
             }
             drain => self.change_drains(line, &DrainRequest::of(monitor, drain)?, now)?,
         }))
+    }
+
+    /// Unless the admin expects a peer, a director that has never had one waits for none.
+    fn confirmations(&mut self, now: Time) -> Option<Confirmations> {
+        let is_expected = self.source.args.share_drains;
+        let sharing = self.sharing.as_mut().filter(|sharing| is_expected || !sharing.is_alone(now))?;
+        Some(sharing.confirmations(self.monitor.drains(), now))
     }
 
     fn request_status(&mut self, request: StatusRequest, now: Time) {

@@ -2,8 +2,8 @@
 
 use lvs_protocol::safeguards::{Safeguard, SafeguardKind};
 
-use super::args::WatchArgs;
 use crate::config::options::{Options, Via};
+use crate::daemon::args::WatchArgs;
 use crate::drain::stored::DrainStore;
 
 /// `options` are those in effect, and `store` is the daemon's.
