@@ -536,7 +536,7 @@ mod tests {
             found.push((times, schedule.retries, http.pages[0].status[0].0));
         }
         found.sort_unstable();
-        assert_eq!(found, [([6, 2], 2, 200), ([6, 2], 2, 401), ([10, 8], 0, 200)]);
+        assert_eq!(found, [([1, 2], 2, 200), ([1, 2], 2, 401), ([10, 8], 0, 200)]);
     }
 
     /// Earlier releases parse every value of `targets`, and ignore unknown keys.

@@ -441,7 +441,7 @@ mod tests {
             --check-status 401,300-399,200-310";
         let expected = "--check-status=200-399,401-401 --check=10.0.0.9:443=https://www:443/a \
             --check=[fd00::9]:53/udp=dns://:53/?type=SOA --check=fwmark:7=:9200 \
-            --interval=6s --reset-after=30s --retries=2 --rise=1 --timeout=3s --via=rip";
+            --interval=1s --reset-after=30s --retries=2 --rise=1 --share-drains --timeout=3s --via=vip";
         assert_eq!(compared(typed), expected);
         assert_eq!(compared(expected), expected);
         assert_eq!(compared("--check 10.0.0.9:80 --check-status 200-299"), compared("--check 10.0.0.9:80"));
@@ -451,9 +451,9 @@ mod tests {
     fn settings_of_one_service_are_compared_in_any_order_and_spelling() {
         let typed = "--reset-after [FD00:0::9]:53/udp=0 --reset-after 30 --timeout fwmark:1=500ms --interval 10.0.0.9:25=1m \
             --retries 10.0.0.9:25=0 --check 10.0.0.9:80 --check-status 10.0.0.9:80=200-299";
-        let expected = "--check-status=10.0.0.9:80=200-299 --check=10.0.0.9:80 --interval=10.0.0.9:25=60s --interval=6s \
+        let expected = "--check-status=10.0.0.9:80=200-299 --check=10.0.0.9:80 --interval=10.0.0.9:25=60s --interval=1s \
             --reset-after=30s --reset-after=[fd00::9]:53/udp=0s --retries=10.0.0.9:25=0 --retries=2 --rise=1 \
-            --timeout=3s --timeout=fwmark:1=0.5s --via=rip";
+            --share-drains --timeout=3s --timeout=fwmark:1=0.5s --via=vip";
         assert_eq!(compared(typed), expected);
         assert_eq!(compared(expected), expected);
     }
@@ -467,12 +467,13 @@ mod tests {
 
     #[test]
     fn defaults_and_local_options_are_no_difference() {
-        let local =
-            "--socket /run/s --drain-file /etc/d --metrics-listen 9113 --resync 1s --jitter 0 --close rst";
-        for options in ["", "--interval 6 --timeout 3000ms --retries 2 --rise 1", local] {
+        let local = "--socket /run/s --metrics-listen 9113 --resync 1s --jitter 0 --close rst";
+        for options in
+            ["", "--interval 1 --timeout 3000ms --retries 2 --rise 1 --via vip --share-drains", local]
+        {
             assert_eq!(
                 compared(options),
-                "--interval=6s --reset-after=30s --retries=2 --rise=1 --timeout=3s --via=rip"
+                "--interval=1s --reset-after=30s --retries=2 --rise=1 --share-drains --timeout=3s --via=vip"
             );
         }
     }

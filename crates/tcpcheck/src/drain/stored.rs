@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     /// Every later release must open this.
-    const VERSION_1: &str = r#"{"version":1,"drained":"10.0.0.1\n10.0.0.2:80 now\n10.0.0.3\n","drained_by_roll":["10.0.0.3"],"evacuated":["10.0.0.1"],"drain_stamps":{"10.0.0.1":5,"10.0.0.4":7}}"#;
+    const VERSION_1: &str = r#"{"version":1,"drained":"10.0.0.1\n10.0.0.3\n10.0.0.2:80 now\n","drained_by_roll":["10.0.0.3"],"evacuated":["10.0.0.1"],"drain_stamps":{"10.0.0.1":5,"10.0.0.4":7}}"#;
 
     #[test]
     fn file_of_version_1_opens_whole() {

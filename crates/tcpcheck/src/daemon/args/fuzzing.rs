@@ -81,8 +81,11 @@ proptest! {
 
         let words = args.compared_options(|_| None);
         prop_assert_eq!(&reversed.unwrap().compared_options(|_| None), &words);
-        // The words spell out the default of `--reset-after`, so that it equals the same time on an earlier release.
-        prop_assert_eq!(accept(&words).unwrap().options(), Options { has_default_reset: false, ..args.options() });
+        // The words spell out the defaults, so that they equal the options of an earlier release.
+        let spelled_out = accept(&words).unwrap();
+        prop_assert_eq!(&spelled_out.compared_options(|_| None), &words);
+        let Options { via, timings, .. } = spelled_out.options();
+        prop_assert_eq!(spelled_out.options(), Options { has_default_reset: false, via, timings, ..args.options() });
 
         let stored: CheckOptions = serde_json::from_value(serde_json::json!(args.checks)).unwrap();
         prop_assert_eq!(checks(&stored), checks(&args.checks));

@@ -8,14 +8,13 @@ use super::*;
 use crate::config::check_options::CheckOptions;
 use crate::config::options::Via;
 
-/// The default of `--interval`.
 const INTERVAL: Duration = Duration::from_secs(6);
 
 /// Starts a saved table whose only server has a `--via vip` probe and a health page.
 fn saved_table(jitter_percent: u8) -> Fixture {
     let rules = "-A -t 10.0.0.100:80\n-a -t 10.0.0.100:80 -r 10.0.0.1";
     let mut parsed = TableFile::parse("rules", rules, &NoNames).into_config("rules");
-    let checks = json!({ "targets": ["http://10.0.0.100/"], "via": "Vip" });
+    let checks = json!({ "targets": ["http://10.0.0.100/"], "via": "Vip", "interval": INTERVAL });
     serde_json::from_value::<CheckOptions>(checks).unwrap().apply(&mut parsed).unwrap();
     let options = Options { via: Via::Vip, jitter_percent, ..Options::default() };
     let (table, now) = (Table::default(), Time::ZERO);

@@ -171,16 +171,17 @@ mod tests {
     fn format_is_fixed_and_a_truncated_message_has_no_checksums() {
         let sent = message(&[&spec(51, &["10.0.0.9/32"])]);
         let expected = [
-            &b"\0\0\0\x56\0\x01\0\0handover\x20\x01"[..],
+            &b"\0\0\0\x57\0\x01\0\0handover\x20\x01"[..],
             &[0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255, 10, 0, 0, 9, 0, 51],
             &[0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255, 10, 0, 0, 2, 0, 0],
             &[[1; 8], [2; 8], [3; 8]].concat(),
             &Checksum::of("10.0.0.9\n").0,
+            &[0],
         ]
         .concat();
         assert_eq!(sent.encode().concat(), expected);
         assert_eq!(ChecksumMessage::decode(&[&expected[..], b"later"].concat()), Some(sent));
-        for length in 0..expected.len() - 8 {
+        for length in 0..expected.len() - 9 {
             assert_eq!(ChecksumMessage::decode(&expected[..length]).and_then(|m| m.checksums), None);
         }
     }
