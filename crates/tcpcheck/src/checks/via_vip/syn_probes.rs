@@ -7,6 +7,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::io;
 use std::net::IpAddr;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use lvs_core::addr::{Endpoint, Mac};
@@ -83,7 +84,9 @@ struct FrameProbe {
 
 /// Returns true if this process may open packet sockets.
 pub(crate) fn is_permitted() -> bool {
-    FrameSender::open().is_ok()
+    // Closing a packet socket takes milliseconds, and every edit of the table asks.
+    static IS_PERMITTED: LazyLock<bool> = LazyLock::new(|| FrameSender::open().is_ok());
+    *IS_PERMITTED
 }
 
 impl FrameProbes {
