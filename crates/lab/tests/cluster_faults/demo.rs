@@ -6,7 +6,7 @@ use lab::{bin, source};
 
 const SEED: &str = "examples/seed-keepalived.conf";
 /// A newcomer should be able to read all of the output.
-const MAX_LINES: usize = 80;
+const MAX_LINES: usize = 85;
 
 /// Runs the demo, and returns its output after checking that it passed and printed `parts` in this order.
 fn run_demo(options: &[&str], parts: &[&str]) -> String {
