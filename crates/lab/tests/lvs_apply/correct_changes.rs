@@ -72,7 +72,8 @@ fn failing_servers_and_dropped_edits_are_named() {
     cluster.add_server(3, &[]);
     let host = &cluster.master.host;
     cluster.files.with_servers(&[1, 2, 3]).write(host);
-    cluster.leaves_alone("-n", "passed").has_test("note", "server-state", "10.0.0.3:80 would be down");
+    // The default probe would leave a server that has never had the VIP in service until its clients fail.
+    cluster.leaves_alone("-n", "refused");
 
     cluster.files.write(host);
     host.ok("ipvsctl -e -t 10.0.0.111:80 -r 10.0.0.2:80 -g -w 5");
