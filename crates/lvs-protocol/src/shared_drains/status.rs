@@ -26,7 +26,7 @@ impl DrainPeer {
         let (address, mut sentences) = (self.address, Vec::new());
         if !self.shares_drains {
             sentences
-                .push(format!("{address} shares no drains: its tcpcheck is stopped or lacks --share-drains"));
+                .push(format!("{address} shares no drains: its tcpcheck is stopped, or has that turned off"));
         }
         for server in &self.drained_only_here {
             sentences.push(format!("{server} is drained here, but not on {address}"));

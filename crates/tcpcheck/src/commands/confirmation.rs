@@ -25,15 +25,15 @@ pub(super) enum Gap {
     NoRelay,
     #[error(
         "no other director has confirmed, because this host's vrrpd does not relay the change; \
-         both daemons need the same user and a release with --share-drains"
+         both daemons need the same user and a release that shares drains"
     )]
     NotLinked,
     #[error(
-        "no other director responds, so none has confirmed; one that returns with --share-drains gets the change from this one"
+        "no other director responds, so none has confirmed; one that returns gets the change from this one"
     )]
     NoDirector,
     #[error(
-        "director {0} did not confirm: its tcpcheck is stopped or lacks --share-drains; repeat the command there"
+        "director {0} did not confirm: its tcpcheck is stopped or shares no drains; repeat the command there"
     )]
     NotSharing(IpAddr),
     #[error(
@@ -41,8 +41,8 @@ pub(super) enum Gap {
     )]
     SameDrains(IpAddr),
     #[error(
-        "director {0} did not confirm: only its advertisements arrive; give it --share-drains and open UDP \
-         port 8848, or remove that option here"
+        "director {0} did not confirm: only its advertisements arrive; open UDP port 8848 and let it \
+         share drains, or use --no-share-drains here"
     )]
     OnlyAdvertises(IpAddr),
     #[error("director {0} did not confirm: its messages have stopped arriving; see 'vrrpd status' there")]
