@@ -100,7 +100,7 @@ codes! {
     ShellSyntax, UnquotedCommand, UnknownName, UntrackedScript, WeightInGroup, UnknownOption, WrittenTwice,
     BadNumber, OutOfRange, WeightNoFailover, NopreemptDiffers, Redirected, ArpRules, VipStranger, VipOnly,
     SloppyTcp = "sloppy_tcp", Drained, UnsavedChanges, ZeroWeight, Failover, Replica, Persistence, NotChecked, NotTested,
-    NoMulticast, NotEnabled, KeepalivedEnabled, OptionsChanged, VipOnOtherInterface, AuthHmac, OldKernel
+    NoMulticast, NotEnabled, KeepalivedEnabled, OptionsChanged, AuthHmac, OldKernel
         => UNSPECIFIC_EFFECT;
 }
 

@@ -44,7 +44,6 @@ fn add(evidence: &Evidence, options: &Options, finding: &ConfigFinding, found: &
         Severity::Error if found.has(&Code::DaemonStopped, name) => (Critical, Code::InvalidOptions),
         Severity::Error => (Warning, Code::InvalidOptions),
         Severity::Note => (Note, finding.code.clone()),
-        _ if finding.code == Code::VipOnOtherInterface => (Note, finding.code.clone()),
         _ => (Hint, finding.code.clone()),
     };
     let apply = fixes::apply_options(evidence, options.daemon).unwrap_or(format!("{name} check --options"));

@@ -162,6 +162,9 @@ pub(in crate::diagnose) fn crash(config: &Configuration, daemons: &Daemons, ipvs
         None if config.has_vrrp_options => {
             (Some(false), obstacle.as_deref().unwrap_or("vrrpd does not synchronize them"))
         }
+        None if config.has_rules && daemons.vrrp.get().is_none() => {
+            (Some(false), "that takes vrrpd and a second director")
+        }
         None => (Some(false), "that takes lvs_sync_daemon in global_defs"),
     };
     if let (Some(true), Some(doubt)) = (connections_survive, doubt_about_takeover(daemons)) {
