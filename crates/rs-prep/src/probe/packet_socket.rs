@@ -13,12 +13,9 @@ use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::process::permission_hint::permission_hint;
 use lvs_core::sys::rtnl::{Link, Rtnl};
 use lvs_core::time::Time;
-use nix::sys::socket::{setsockopt, sockopt};
 
 use crate::probe::query_sender::QuerySender;
 
-/// The socket also receives the responses to the other probes that run on this host.
-const RECEIVE_QUEUE_BYTES: usize = 4 << 20;
 /// How long after a deadline to go on reading queued frames. The limit keeps a flood from blocking the caller.
 const DRAIN_TIME: Duration = Duration::from_millis(20);
 
@@ -52,10 +49,6 @@ impl PacketSocket {
         };
         if !link.usable() {
             bail!("{name}: it is down or has no carrier");
-        }
-        // Without CAP_NET_ADMIN, net.core.rmem_max limits the size.
-        if setsockopt(&channel, sockopt::RcvBufForce, &RECEIVE_QUEUE_BYTES).is_err() {
-            let _ = setsockopt(&channel, sockopt::RcvBuf, &RECEIVE_QUEUE_BYTES);
         }
         let poll = Poll::new()?;
         poll.add(&channel, 0, Interest::Read)?;

@@ -6,7 +6,9 @@ use std::ops::RangeInclusive;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 
 use nix::libc;
-use nix::sys::socket::{AddressFamily, MsgFlags, SockFlag, SockType, bind, recv, socket};
+use nix::sys::socket::{
+    AddressFamily, MsgFlags, SockFlag, SockType, bind, recv, setsockopt, socket, sockopt,
+};
 use socket2::{SockFilter, Socket};
 
 use crate::addr::Mac;
@@ -16,7 +18,10 @@ use crate::sys::rtnl::Link;
 
 /// Only the headers of a frame are read.
 const SNAP_BYTES: usize = 256;
-const MAX_FRAMES_PER_CALL: usize = 64;
+/// More than the replies to one burst of health checks, so that the reader keeps up with the sender.
+const MAX_FRAMES_PER_CALL: usize = 1024;
+/// Holds a reply for each of the [`PORTS`]. The socket also receives the responses to the other probes on this host.
+const RECEIVE_QUEUE_BYTES: usize = 4 << 20;
 
 /// The source ports of SYN probes. They lie above the default ephemeral port range (`net.ipv4.ip_local_port_range`).
 pub const PORTS: RangeInclusive<u16> = 61_000..=65_534;
@@ -52,6 +57,10 @@ impl ProbeChannel {
         let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
         // With protocol 0, nothing is received before the filter is attached.
         let receiver = Socket::from(socket(AddressFamily::Packet, SockType::Raw, flags, None)?);
+        // Without CAP_NET_ADMIN, net.core.rmem_max limits the size.
+        if setsockopt(&receiver, sockopt::RcvBufForce, &RECEIVE_QUEUE_BYTES).is_err() {
+            receiver.set_recv_buffer_size(RECEIVE_QUEUE_BYTES)?;
+        }
         receiver.attach_filter(&vlan_filter::restrict(link.index, filter(&PORTS, arp)))?;
         let every = u16::try_from(libc::ETH_P_ALL).map_err(io::Error::other)?.to_be();
         bind(receiver.as_raw_fd(), &link_address(link.index, every)?)?;
