@@ -329,7 +329,7 @@ impl Detector {
                 "real server {}: its clients get no answer, so its probe of the VIP counts",
                 monitor.endpoint(id)
             );
-            monitor.prove_probe(id);
+            monitor.presume_proof(id, now);
         }
     }
 

@@ -26,7 +26,7 @@ pub(crate) struct MonitoredCheck {
     pub servers: SmallVec<[ServerId; 1]>,
     /// True for a standby that does not run, because its `--via vip` probe passes.
     pub is_idle: bool,
-    /// For a `--via vip` probe that may be ignored: whether its server normally accepts it.
+    /// For a probe or a check of a host that may be ignored: whether its server normally answers it.
     pub(in crate::monitor) vip_trust: VipTrust,
     /// The up/down state machine.
     pub state: CheckState,

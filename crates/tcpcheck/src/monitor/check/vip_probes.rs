@@ -121,18 +121,19 @@ impl Monitor {
         self.ignored_probe(id).is_some_and(lacks_proof)
     }
 
-    /// Makes the probe of a real server count from its next attempt on, because clients fail there too.
-    pub(crate) fn prove_probe(&mut self, id: ServerId) {
-        if let Some(check) = self.server(id).probe_check().and_then(|number| self.checks.get_mut(number)) {
-            check.vip_trust = VipTrust::Trusted;
+    /// Makes the implicit checks of a real server count from their next attempts on, although they have not passed.
+    pub(crate) fn presume_proof(&mut self, id: ServerId, now: Time) {
+        for (number, _) in self.services.server(id).all_checks() {
+            if let Some(check) = self.checks.get_mut(number).filter(|check| check.key.task.needs_proof()) {
+                check.vip_trust.presume(now);
+            }
         }
     }
 
-    /// Returns true if a probe that needed proof keeps its server out of service.
+    /// Returns true if a check that needed proof keeps its server out of service.
     pub(in crate::monitor) fn has_failed_proven_probe(&self, id: ServerId) -> bool {
-        self.checks_of(id).any(|check| {
-            matches!(&*check.key.task, Task::Vip(via) if via.needs_proof) && !check.state.is_up()
-        })
+        self.checks_of(id)
+            .any(|check| check.key.task.needs_proof() && check.vip_trust.is_proven() && !check.state.is_up())
     }
 
     /// Marks the probes and their standbys among the checks of a real server.
@@ -188,6 +189,7 @@ impl Monitor {
         let Some(check) = self.checks.get(number) else { return false };
         match (check.state.is_up(), check.state.failing_since()) {
             _ if lacks_proof(check) && probe.fails_alone() => probe.role = Role::Blocked,
+            _ if lacks_proof(check) && probe.role == Role::Counts => probe.role = Role::Unconfirmed,
             _ if lacks_proof(check) => {}
             (true, None) if check.attempts.passed() > 0 => probe.role = Role::Counts,
             (false, Some(since)) => {
@@ -236,7 +238,7 @@ impl Monitor {
 }
 
 fn lacks_proof(probe: &MonitoredCheck) -> bool {
-    probe.key.task.needs_proof() && probe.vip_trust != VipTrust::Trusted
+    probe.key.task.needs_proof() && !probe.vip_trust.is_proven()
 }
 
 fn update_trust(check: &mut MonitoredCheck, fails_alone: bool) {

@@ -138,7 +138,7 @@ impl Monitor {
             Some(weight).filter(|weight| is_own && serves(id) && !(is_temporary && *weight == 0))
         });
 
-        monitor.restore_proofs(&saved_state.failed_probes);
+        monitor.restore_proofs(&saved_state.failed_probes, now);
         monitor.update_all(now);
         commands.extend(standby_checks::stop_unneeded(&mut monitor.checks, &monitor.services, now));
         monitor.services.restore_manual_edits(saved_state.edits, found);
@@ -184,11 +184,10 @@ impl Monitor {
         }
     }
 
-    fn restore_proofs(&mut self, failed: &BTreeSet<(ServiceKey, Endpoint)>) {
+    fn restore_proofs(&mut self, failed: &BTreeSet<(ServiceKey, Endpoint)>, now: Time) {
         for (id, ..) in servers(&Arc::clone(&self.config)) {
             if self.saved_name(id).is_some_and(|name| failed.contains(&name)) {
-                self.mark_probes(id);
-                self.prove_probe(id);
+                self.presume_proof(id, now);
                 self.services.edit_server(id).set_probe(VipProbe::default());
             }
         }

@@ -4,7 +4,6 @@ use lvs_core::addr::Endpoint;
 use lvs_core::time::Time;
 
 use super::real_server::Failure;
-use crate::checks::Task;
 use crate::checks::outcome::{Outcome, Reason};
 use crate::checks::up_down_state::Verdict;
 use crate::config::build_checks::ServerId;
@@ -32,6 +31,7 @@ impl Monitor {
         self.record_response_time(check, &outcome);
         self.count_attempt(check, &outcome);
         let Some(watched) = self.checks.get_mut(check) else { return effects };
+        watched.vip_trust.expire(now);
         let was_due = watched.state.due();
         let was_up = watched.state.is_up();
         let verdict = watched.state.observe(&outcome, now);
@@ -46,7 +46,7 @@ impl Monitor {
         let changes =
             watched.attempts.record(outcome, watched.key.schedule.retries, watched.state.is_up(), now);
         let servers = watched.servers.clone();
-        let is_implicit_probe = matches!(&*watched.key.task, Task::Vip(via) if via.needs_proof);
+        let is_implicit_probe = watched.key.task.needs_proof();
         // A pass clears a suspicion, and a failure strengthens it.
         if let Some(reason) = watched.suspicion.take() {
             self.set_suspicion(check, (!has_passed).then_some(*reason));
