@@ -1,6 +1,6 @@
 //! Decides when the failure of an implicit check counts. Until then, the attempt counts as passed.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,8 +16,6 @@ use crate::monitor::{Monitor, MonitoredCheck};
 /// What the attempts have shown, across reloads.
 pub(crate) struct Excuses {
     started: Time,
-    /// The hosts that have answered their check.
-    hosts: HashSet<IpAddr>,
     /// When a server that gets clients last had a valid certificate, by service.
     valid_certificates: HashMap<ServiceKey, Time>,
     /// Since when each check has found an expired certificate.
@@ -26,12 +24,7 @@ pub(crate) struct Excuses {
 
 impl Excuses {
     pub(crate) fn new(now: Time) -> Self {
-        Self {
-            started: now,
-            hosts: HashSet::new(),
-            valid_certificates: HashMap::new(),
-            expired_since: HashMap::new(),
-        }
+        Self { started: now, valid_certificates: HashMap::new(), expired_since: HashMap::new() }
     }
 
     /// Returns the outcome that counts for an attempt. A failure that does not count is kept for the status.
@@ -46,7 +39,7 @@ impl Excuses {
     ) -> Outcome {
         let Some(check) = monitor.checks.get(number) else { return outcome };
         let is_excused = match &*check.key.task {
-            Task::Host(dial) => self.excuses_host(dial.to.addr, check, &outcome, has_neighbor_entry),
+            Task::Host(dial) => excuses_host(check, &outcome, || has_neighbor_entry(dial.to.addr)),
             Task::Http(http) if http.rejects_expired => {
                 self.excuses_certificate(monitor, check, &outcome, now)
             }
@@ -60,29 +53,12 @@ impl Excuses {
             outcome => (outcome, None),
         };
         if let Some(check) = monitor.checks.get_mut(number) {
+            if matches!((&*check.key.task, &outcome, &excused), (Task::Host(_), Outcome::Pass { .. }, None)) {
+                check.vip_trust.record_pass(now);
+            }
             check.excused = excused;
         }
         outcome
-    }
-
-    /// A host may always have ignored pings, or have a static entry instead of ARP.
-    fn excuses_host(
-        &mut self,
-        host: IpAddr,
-        check: &MonitoredCheck,
-        outcome: &Outcome,
-        has_neighbor_entry: impl Fn(IpAddr) -> bool,
-    ) -> bool {
-        match outcome {
-            Outcome::Pass { .. } => {
-                self.hosts.insert(host);
-                false
-            }
-            Outcome::Unknown(_) => true,
-            Outcome::Fail(_) if self.hosts.contains(&host) || !check.state.is_up() => false,
-            Outcome::Fail(Reason::NoArpReply) => has_neighbor_entry(host),
-            Outcome::Fail(_) => true,
-        }
     }
 
     /// An expired certificate is better than no server, so it counts only while each of its services has a valid one.
@@ -114,6 +90,17 @@ impl Excuses {
             self.valid_certificates.get(&key).is_some_and(|seen| *seen > since && now.since(*seen) < round)
         };
         !check.servers.iter().filter_map(service).all(has_valid)
+    }
+}
+
+/// A host may always have ignored pings, or have a static entry instead of ARP.
+fn excuses_host(check: &MonitoredCheck, outcome: &Outcome, has_neighbor_entry: impl Fn() -> bool) -> bool {
+    match outcome {
+        Outcome::Pass { .. } => false,
+        Outcome::Unknown(_) => true,
+        Outcome::Fail(_) if check.vip_trust.is_proven() => false,
+        Outcome::Fail(Reason::NoArpReply) => has_neighbor_entry(),
+        Outcome::Fail(_) => true,
     }
 }
 
