@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use lvs_core::sys::ethernet::ParsedFrame;
 use lvs_core::sys::ethernet::channel::{Arp, ProbeChannel};
 use lvs_core::sys::poll::{Interest, Poll};
-use lvs_core::sys::rtnl::{RouteKind, Rtnl};
+use lvs_core::sys::rtnl::{Monitor, RouteKind, Rtnl};
 use nix::errno::Errno;
 
 use super::source_address;
@@ -18,6 +18,8 @@ pub(super) struct Lan {
     /// The packet sockets, by interface index.
     channels: HashMap<u32, ProbeChannel>,
     routes: HashMap<IpAddr, Route>,
+    /// Reports when the cached routes may have a source address that this host has given up.
+    address_changes: Option<Monitor>,
     /// The configured VIPs. A real server also holds them, so it would deliver its response to itself.
     vips: BTreeSet<IpAddr>,
 }
@@ -60,6 +62,9 @@ impl Lan {
         poll: &Poll,
         token: u64,
     ) -> io::Result<Result<Route, Obstacle>> {
+        if self.address_changes.is_none() {
+            self.address_changes = Some(Monitor::open()?);
+        }
         if let Some(route) = self.routes.get(&rip) {
             return Ok(Ok(*route));
         }
@@ -83,6 +88,17 @@ impl Lan {
         let route = Route { link, source, gateway: found.gateway };
         self.routes.insert(rip, route);
         Ok(Ok(route))
+    }
+
+    /// Forgets all routes if an address has changed. A query from a floating address that has moved would draw its traffic here.
+    pub(super) fn drop_outdated_routes(&mut self) {
+        if self
+            .address_changes
+            .as_mut()
+            .is_some_and(|monitor| !monitor.changes().is_ok_and(|changes| changes.is_empty()))
+        {
+            self.routes.clear();
+        }
     }
 
     /// Makes the next attempt look up the route again.

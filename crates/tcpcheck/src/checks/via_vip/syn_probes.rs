@@ -164,6 +164,7 @@ impl FrameProbes {
         poll: &Poll,
         token: u64,
     ) -> io::Result<Option<HostQuery>> {
+        self.lan.drop_outdated_routes();
         let Ok(Route { link, source: Some(source), gateway: None }) = self.lan.route(host, poll, token)?
         else {
             self.lan.forget(host);
