@@ -83,7 +83,7 @@ pub(crate) fn configured_checks(config: &Config, options: &Options) -> Vec<Confi
             for task in expand_via_vip(task, check, server, probed.get(id.vs as usize), options) {
                 let schedule = match (&task, implicit) {
                     (Task::Vip(_), Some(ImplicitChecks { timing, .. })) => {
-                        implicit_schedule(*timing, timing.frequent_interval, options)
+                        implicit_schedule(*timing, timing.probe_interval(server), options)
                     }
                     _ => schedule(check, options),
                 };

@@ -41,7 +41,7 @@ pub(crate) struct CheckOptions {
     /// The HTTP statuses that pass a --check, such as 200-399,401 [default: 200-299]
     #[arg(long = "check-status", value_name = "[SERVICE=]LIST", requires = "targets", value_parser = status_list)]
     pub(super) statuses: Vec<Scoped<String>>,
-    /// With --rules: the time between two checks of a server [default: 1s for HTTP and the VIP, else 6s]
+    /// With --rules: the time between two checks of a server [default: 1s for HTTP, else 6s]
     #[arg(long, value_name = "[SERVICE=]TIME", value_parser = positive_duration)]
     pub(super) interval: Vec<Scoped<Duration>>,
     /// With --rules: the timeout of each attempt [default: 3s; 5s with persistence]
@@ -124,8 +124,7 @@ pub(crate) fn masked(unused: &UnusedCheck) -> UnusedCheck {
 
 impl Timing {
     fn check(self, kind: CheckKind, to: Endpoint) -> Check {
-        let is_http = matches!(kind, CheckKind::Http(_) | CheckKind::Ssl(_));
-        let interval = At::assumed(if is_http { self.frequent_interval } else { self.quiet_interval });
+        let interval = At::assumed(self.interval(&kind));
         let timeout = At::assumed(self.timeout);
         let (connect_to, mark) = (At::assumed(to), At::default());
         Check {

@@ -37,7 +37,7 @@ impl<'a> ImplicitChecks<'a> {
     /// Returns the checks of a server, each with its interval.
     pub(super) fn for_server(&self, server: &RealServer) -> impl Iterator<Item = (Task, Duration)> {
         let probe =
-            self.probe(server).map(|probe| (Task::Vip(Box::new(probe)), self.timing.frequent_interval));
+            self.probe(server).map(|probe| (Task::Vip(Box::new(probe)), self.timing.probe_interval(server)));
         let host = server.checks.iter().all(misses_dead_host).then(|| {
             let dial = Dial::to(Endpoint { port: 0, ..*server.endpoint });
             (Task::Host(dial), self.timing.quiet_interval)
@@ -111,15 +111,15 @@ mod tests {
     }
 
     #[test]
-    fn only_probes_and_http_checks_run_every_second() {
+    fn only_http_checks_and_their_probes_run_every_second() {
         let web = "-A -t V:80;-a -t V:80 -r R -g";
         for (options, expected) in [
-            ("", "connect to R:80 6s/3s; ask for V:80 on R 1s/3s"),
+            ("", "connect to R:80 6s/3s; ask for V:80 on R 6s/3s"),
             ("--via rip", "connect to R:80 6s/3s"),
-            ("--via vip", "ask for V:80 on R 1s/3s; connect to R:80 6s/3s"),
+            ("--via vip", "ask for V:80 on R 6s/3s; connect to R:80 6s/3s"),
             ("--interval 2s", "connect to R:80 2s/3s; ask for V:80 on R 2s/3s"),
             ("--check http://V/", "fetch / from R:80 1s/3s; ask for V:80 on R 1s/3s"),
-            ("--check V:80=http://:9200/", "fetch / from R:9200 1s/3s; ask for V:80 on R 1s/3s"),
+            ("--check V:80=http://:9200/", "fetch / from R:9200 1s/3s; ask for V:80 on R 6s/3s"),
         ] {
             assert_eq!(checks(web, options), expected, "{options}");
         }
@@ -128,13 +128,13 @@ mod tests {
     #[test]
     fn persistence_has_a_longer_timeout_unless_one_is_given() {
         let sticky = "-A -t V:80 -p;-a -t V:80 -r R -g";
-        assert_eq!(checks(sticky, ""), "connect to R:80 6s/5s; ask for V:80 on R 1s/5s");
+        assert_eq!(checks(sticky, ""), "connect to R:80 6s/5s; ask for V:80 on R 6s/5s");
         assert_eq!(checks(sticky, "--timeout 3s --via rip"), "connect to R:80 6s/3s");
     }
 
     #[test]
     fn tunnels_are_probed_and_nat_is_not() {
-        let expected = "connect to R:80 6s/3s; ask for V:80 on R 1s/3s";
+        let expected = "connect to R:80 6s/3s; ask for V:80 on R 6s/3s";
         assert_eq!(checks("-A -t V:80;-a -t V:80 -r R -i", ""), expected);
         assert_eq!(checks("-A -t V:80;-a -t V:80 -r R -i", "--via vip"), expected);
         assert_eq!(checks("-A -t V:80;-a -t V:80 -r R -m", ""), "connect to R:80 6s/3s");

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use lvs_core::conf::model::VirtualServer;
+use lvs_core::conf::model::{CheckKind, RealServer, VirtualServer};
 use lvs_core::ipvs::table::ServiceKey;
 
 use super::options::seconds;
 use super::per_service::PerService;
 
-/// The interval of HTTP checks and of the probes of the VIP. Only they notice an application that fails.
+/// The interval of HTTP checks, and of the probes of the VIP beside them.
 const FREQUENT_INTERVAL: Duration = Duration::from_secs(1);
-/// The interval of all other checks, because mail servers, SSH and databases log each connection.
+/// The interval of all other checks, because mail servers, SSH and databases log each connection, or limit their rate.
 const QUIET_INTERVAL: Duration = Duration::from_secs(6);
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
 /// With its retries, this outlasts a gap of 15 s, which would otherwise move the sticky clients.
@@ -29,10 +29,27 @@ pub(crate) struct Timings {
 /// The timing of one service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Timing {
-    pub frequent_interval: Duration,
+    frequent_interval: Duration,
     pub quiet_interval: Duration,
     pub timeout: Duration,
     pub retries: u32,
+}
+
+impl Timing {
+    /// Returns the interval of a check.
+    pub(super) fn interval(self, kind: &CheckKind) -> Duration {
+        if matches!(kind, CheckKind::Http(_) | CheckKind::Ssl(_)) {
+            self.frequent_interval
+        } else {
+            self.quiet_interval
+        }
+    }
+
+    /// Returns the interval of a server's probe. A firewall counts its SYNs as connections, so it is no faster than the checks.
+    pub(super) fn probe_interval(self, server: &RealServer) -> Duration {
+        let on_own_port = server.checks.iter().filter(|check| *check.probe.connect_to == *server.endpoint);
+        on_own_port.map(|check| self.interval(&check.kind)).min().unwrap_or(self.quiet_interval)
+    }
 }
 
 impl Timings {
