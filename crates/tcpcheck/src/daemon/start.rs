@@ -25,7 +25,7 @@ use lvs_core::sys::process::{memory, sched_mlock};
 use lvs_core::sys::{clock, run_dir};
 use lvs_core::text::pluralize;
 use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
-use lvs_protocol::options_file::{DaemonOptions, RunningOptions};
+use lvs_protocol::options_file::{self, DaemonOptions, RunningOptions};
 use lvs_protocol::plan::KnownFindings;
 use lvs_protocol::reset_after_advice::evaluate_with_reset_after;
 use lvs_protocol::running_table::Store;
@@ -54,13 +54,7 @@ use crate::scale_out::by_vip::LocalVips;
 
 /// Runs `tcpcheck watch` and returns 0 after a normal stop. Fails on invalid arguments or files, and on system errors.
 pub(crate) fn run(args: WatchArgs) -> anyhow::Result<u8> {
-    // A namespace has one running table, so a further daemon with `--config` runs its file as it is.
-    let is_taken = || Store::existing().is_ok_and(|store| store.is_some_and(|store| store.has_daemon()));
-    let args = &if args.rules.is_none() && args.config != config::DEFAULT_PATH && is_taken() {
-        args
-    } else {
-        args.with_implied()
-    };
+    let args = &if is_second_daemon(&args) { args } else { args.with_implied() };
     if let Some(conflict) = args.conflict() {
         return Err(UsageError(conflict.message).into());
     }
@@ -95,6 +89,14 @@ pub(crate) fn run(args: WatchArgs) -> anyhow::Result<u8> {
     }
     let file = LoadedFile { loaded, findings: KnownFindings::of(&findings), dump_files, has_bad_rules };
     watch(args, config, file, drains, rules)
+}
+
+/// Returns true if `--config` must run its file as it is, because the namespace's one running table belongs to another daemon.
+fn is_second_daemon(args: &WatchArgs) -> bool {
+    let is_taken = || Store::existing().is_ok_and(|store| store.is_some_and(|store| store.has_daemon()));
+    let is_reserved =
+        || options_file::value(WatchArgs::DAEMON, "--rules").is_some_and(|file| file != args.config);
+    args.rules.is_none() && args.config != config::DEFAULT_PATH && (is_reserved() || is_taken())
 }
 
 /// What the daemon keeps of its file, apart from the configuration.
