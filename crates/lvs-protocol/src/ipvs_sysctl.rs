@@ -144,14 +144,15 @@ impl IpvsSysctl {
         self != Self::ExpireNodestConn || !layout.may_loop()
     }
 
-    /// Returns true if the administrator left the sysctl off, and tcpcheck has turned it on.
+    /// Returns true if the administrator left the sysctl off, and a daemon has turned it on.
     pub fn is_temporary(self) -> bool {
         self.is_on() && self.admin_value() == Some(0)
     }
 
     /// Like [`Self::value`], but returns 0 instead of a [temporary](Self::is_temporary) value.
     pub fn admin_value(self) -> Option<i32> {
-        let can_be_borrowed = matches!(self, Self::ExpireNodestConn | Self::ExpireQuiescentTemplate);
+        let can_be_borrowed =
+            matches!(self, Self::ExpireNodestConn | Self::ExpireQuiescentTemplate | Self::BackupOnly);
         self.value().map(|value| if can_be_borrowed && value == BORROWED { 0 } else { value })
     }
 }

@@ -54,7 +54,7 @@ pub(crate) struct Args {
 pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     let host = Kernel::open()?.read()?;
     // Preserve backup_only if `up` set it because this host is also a director.
-    let mut sync_mode = host.backup_only.filter(|value| *value != 0).map(|_| SyncMode::AsBackup);
+    let mut sync_mode = host.has_own_backup_only().then_some(SyncMode::AsBackup);
     let vips = if args.which.vips.is_empty() && args.which.config.is_none() {
         check::configured_vips(&host)
     } else {

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use lvs_core::addr::{Family, Mac, Prefix};
+use lvs_protocol::ipvs_sysctl::BORROWED;
 
 /// The dummy interface on which kube-proxy configures all service addresses.
 const KUBE_PROXY: &str = "kube-ipvs0";
@@ -105,6 +106,11 @@ impl Nic {
 }
 
 impl HostState {
+    /// Returns true if `backup_only` is on, unless vrrpd has set it and will set it again.
+    pub(crate) fn has_own_backup_only(&self) -> bool {
+        self.backup_only.is_some_and(|value| value != 0 && value != BORROWED)
+    }
+
     pub(crate) fn nic(&self, name: &str) -> Option<&Nic> {
         self.nics.iter().find(|nic| nic.name == name)
     }

@@ -113,7 +113,7 @@ pub(crate) fn add(
     let mut all = boot_files::merge(&boot_files::vips_in(text), vips);
     // The unit is read back in this order, so a second run generates the same text.
     all.sort_by_key(|vip| (vip.forwarding, host_scoped.contains(&vip.addr)));
-    let current_mode = host.backup_only.filter(|value| *value != 0).map(|_| SyncMode::AsBackup);
+    let current_mode = host.has_own_backup_only().then_some(SyncMode::AsBackup);
     let sync_mode =
         options.sync_mode.or(current_mode).or(boot_files::sync_mode_in(installed.text(Format::Sysctl)));
 

@@ -48,10 +48,11 @@ struct Site {
     /// True if this host is a real server too.
     is_dual_role: bool,
     has_other_daemon: bool,
+    /// True once sync has begun. A script that starts its daemons later gets only the unused role, so it cannot take over.
+    is_syncing: bool,
 }
 
 impl Site {
-    /// `keeps_vip` is true if the host has a VIP even as a backup, as a real server does.
     fn record(&mut self, table: Balancing, keeps_vip: bool, now: Time) {
         self.empty_since = (!table.has_service).then(|| self.empty_since.unwrap_or(now));
         let is_long_empty = self.empty_since.is_some_and(|since| now.since(since) >= EMPTY_TABLE_TIME);
@@ -61,7 +62,7 @@ impl Site {
     }
 
     fn obstacle(&self) -> Option<Obstacle> {
-        if self.has_other_daemon {
+        if self.has_other_daemon && !self.is_syncing {
             Some(Obstacle::OtherDaemon)
         } else if self.has_mixed_families {
             Some(Obstacle::MixedFamilies)
@@ -75,6 +76,7 @@ impl Site {
 pub struct ImpliedSync {
     choice: Choice,
     site: Site,
+    needs_backup_only: bool,
     /// The reading in the background, which also returns its duration.
     reading: Option<Background<(Balancing, Duration)>>,
     due: Time,
@@ -83,8 +85,15 @@ pub struct ImpliedSync {
 impl ImpliedSync {
     /// Reads the table at once, so that the router starts with its final settings.
     pub fn start(choice: Choice, spec: &Spec, owned: &[OwnedDaemon], host: &HostSnapshot) -> Self {
-        let site = Site { is_dual_role: IpvsSysctl::BackupOnly.is_temporary(), ..Site::default() };
-        let mut sync = Self { choice, site, reading: None, due: clock::now() + READ_INTERVAL };
+        let is_dual_role = IpvsSysctl::BackupOnly.is_temporary() && keeps_vip(spec, host);
+        let site = Site { is_dual_role, ..Site::default() };
+        let mut sync = Self {
+            choice,
+            site,
+            needs_backup_only: is_dual_role,
+            reading: None,
+            due: clock::now() + READ_INTERVAL,
+        };
         let (vips, local) = addresses(spec, host);
         sync.record(Balancing::read(&vips, &local), spec, owned, host);
         sync
@@ -121,14 +130,16 @@ impl ImpliedSync {
 
     /// Updates the site, and sets `backup_only` for it. Without that sysctl, two such hosts forward in a loop.
     fn record(&mut self, table: Balancing, spec: &Spec, owned: &[OwnedDaemon], host: &HostSnapshot) {
-        let is_kept = |vip: &crate::config::Vip| {
-            let home = host.link(&vip.dev).map(|link| link.index);
-            host.addresses().any(|own| own.prefix.addr == vip.prefix.addr && Some(own.link) != home)
-        };
-        self.site.record(table, spec.vips.iter().any(is_kept), clock::now());
+        self.site.record(table, keeps_vip(spec, host), clock::now());
         self.site.has_other_daemon = sync_daemons::has_foreign(owned, &spec.implied_sync_daemon());
 
+        self.site.is_syncing = self.is_active();
+
+        // Another vrrpd may need the sysctl, so it is turned off only when this one's need ends.
         let is_needed = self.is_active() && self.site.is_dual_role && !self.site.has_other_daemon;
+        if !std::mem::replace(&mut self.needs_backup_only, is_needed) && !is_needed {
+            return;
+        }
         let (sysctl, (from, to)) =
             (IpvsSysctl::BackupOnly, if is_needed { (0, BORROWED) } else { (BORROWED, 0) });
         if sysctl.value() == Some(from) {
@@ -160,6 +171,14 @@ impl ImpliedSync {
             (Choice::Default, None) | (Choice::On, _) => kind.active(),
         }
     }
+}
+
+/// Returns true if the host has a VIP even as a backup, as a real server does.
+fn keeps_vip(spec: &Spec, host: &HostSnapshot) -> bool {
+    spec.vips.iter().any(|vip| {
+        let home = host.link(&vip.dev).map(|link| link.index);
+        host.addresses().any(|own| own.prefix.addr == vip.prefix.addr && Some(own.link) != home)
+    })
 }
 
 /// Returns the VIPs, and the host's other addresses.
