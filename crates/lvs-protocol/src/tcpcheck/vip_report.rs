@@ -9,6 +9,8 @@ use lvs_core::vip_status_file::{self, Served};
 /// Each follows a VIP on a line of its own.
 const UNCHECKED_SUFFIX: &str = " unchecked";
 const RESPONDING_SUFFIX: &str = " responding";
+const DRAINED_SUFFIX: &str = " drained";
+const MIXED_FAMILIES_LINE: &str = "mixed families";
 
 /// The state of a director's VIPs.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -19,6 +21,10 @@ pub struct VipReport {
     pub unchecked: BTreeSet<IpAddr>,
     /// The VIPs with a service that keeps a failed server, which still responds and may serve its clients.
     pub responding: BTreeSet<IpAddr>,
+    /// The VIPs whose services lack their quorum only because the admin has taken all servers out.
+    pub drained: BTreeSet<IpAddr>,
+    /// True if a service has a server of the other address family, even one that is down now.
+    pub has_mixed_families: bool,
 }
 
 impl VipReport {
@@ -29,6 +35,8 @@ impl VipReport {
             served: vip_status_file::parse(text),
             unchecked: with(UNCHECKED_SUFFIX),
             responding: with(RESPONDING_SUFFIX),
+            drained: with(DRAINED_SUFFIX),
+            has_mixed_families: text.lines().any(|line| line == MIXED_FAMILIES_LINE),
         }
     }
 }
@@ -36,11 +44,16 @@ impl VipReport {
 impl fmt::Display for VipReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&vip_status_file::print(&self.served))?;
-        for vip in &self.unchecked {
-            writeln!(f, "{vip}{UNCHECKED_SUFFIX}")?;
+        let lists = [
+            (&self.unchecked, UNCHECKED_SUFFIX),
+            (&self.responding, RESPONDING_SUFFIX),
+            (&self.drained, DRAINED_SUFFIX),
+        ];
+        for (vips, suffix) in lists {
+            vips.iter().try_for_each(|vip| writeln!(f, "{vip}{suffix}"))?;
         }
-        for vip in &self.responding {
-            writeln!(f, "{vip}{RESPONDING_SUFFIX}")?;
+        if self.has_mixed_families {
+            writeln!(f, "{MIXED_FAMILIES_LINE}")?;
         }
         Ok(())
     }
@@ -53,8 +66,13 @@ mod tests {
     #[test]
     fn unchecked_vip_is_also_listed_as_down() {
         let vip = IpAddr::from([10, 0, 0, 1]);
-        let report =
-            VipReport { served: [(vip, false)].into(), unchecked: [vip].into(), responding: [vip].into() };
+        let report = VipReport {
+            served: [(vip, false)].into(),
+            unchecked: [vip].into(),
+            responding: [vip].into(),
+            drained: [vip].into(),
+            has_mixed_families: true,
+        };
         assert_eq!(vip_status_file::parse(&report.to_string()), report.served);
         assert_eq!(VipReport::parse(&report.to_string()), report);
     }

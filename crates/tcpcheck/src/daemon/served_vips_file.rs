@@ -1,11 +1,13 @@
 //! Publishes the VIPs that this host can serve in a file for `vrrpd --follow-checks`.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::{Duration, UNIX_EPOCH};
 
-use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::addr::Family;
+use lvs_core::ipvs::table::{Forward, ServiceKey};
 use lvs_core::runtime::ownership::table_owner;
 use lvs_core::sys::clock;
 use lvs_core::sys::file::{self, replace_run_file};
@@ -90,7 +92,9 @@ impl ServedFile {
         is_by_vip: bool,
         now: Time,
     ) {
-        let mut report = VipReport::default();
+        let has_mixed_families = monitor.services().iter().any(has_mixed_families);
+        let (mut report, mut failed) =
+            (VipReport { has_mixed_families, ..VipReport::default() }, BTreeSet::new());
         // vrrpd ignores a VIP that is not listed, and would take it from a director that serves it.
         if let Some(rules) = rules {
             let skipped = rules.skipped_services(|key| kernel.has(key));
@@ -100,6 +104,10 @@ impl ServedFile {
             let has_quorum = !service.is_overloaded() && has_quorum_apart_from_rolls(monitor, service);
             let is_unchecked = !has_quorum && monitor.has_unchecked_server(service);
             let is_responding = !has_quorum && has_responding_server(monitor, service);
+            if !has_quorum {
+                let vips = if is_drained(service) { &mut report.drained } else { &mut failed };
+                vips.extend(service.keys().iter().filter_map(vip));
+            }
             for key in service.keys() {
                 let Some(vip) = vip(key) else { continue };
                 // The kernel refuses an unknown scheduler. With `--by-vip`, a service is added only after its VIP.
@@ -113,6 +121,7 @@ impl ServedFile {
                 }
             }
         }
+        report.drained.retain(|vip| !failed.contains(vip));
         self.write(report, now);
     }
 
@@ -129,6 +138,22 @@ impl ServedFile {
         let served = self.written.served.keys().map(|vip| (*vip, false)).collect();
         self.write(VipReport { served, ..VipReport::default() }, now);
     }
+}
+
+/// Returns true if a service has servers, and the admin has taken all of them out.
+fn is_drained(service: &MonitoredService) -> bool {
+    let mut servers = service.servers().peekable();
+    servers.peek().is_some()
+        && servers.all(|(id, config, server)| {
+            server.health().drained || *config.weight == 0 || service.is_manually_idle(id.rs)
+        })
+}
+
+fn has_mixed_families(service: &MonitoredService) -> bool {
+    let differs = |addr| service.keys().iter().any(|key| key.family() != Family::of(addr));
+    let mut tunneled =
+        service.config().real_servers.iter().filter(|server| matches!(*server.forward, Forward::Tunnel(_)));
+    tunneled.any(|server| differs(server.endpoint.addr))
 }
 
 /// Returns true if a kept server fails only by what it answers. Its health page may be broken while its clients are served.

@@ -144,7 +144,7 @@ impl DaemonConfig {
     pub fn follow_checks(&mut self) {
         let is_default = self.safeguards.is_some_and(|chosen| chosen.follow_checks == Choice::Default);
         self.tracked.setup = if is_default {
-            if tcpcheck_has_rules_option() { Setup::BesideRules } else { Setup::OnlyWithRules }
+            Setup::Implied { has_rules_option: tcpcheck_has_rules_option() }
         } else if self.origin.is_none() {
             Setup::Options
         } else if self.balanced != Balanced::default() {

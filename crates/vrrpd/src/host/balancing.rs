@@ -7,7 +7,9 @@ use std::net::IpAddr;
 use lvs_core::addr::Family;
 use lvs_core::ipvs::proc_ip_vs::{self, Line};
 use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::runtime::ownership::table_owner;
 use lvs_core::sys::file;
+use lvs_protocol::tcpcheck::VipReport;
 
 /// What the kernel's table means for one instance.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,7 +26,11 @@ impl Balancing {
     /// Reads the whole table, without loading IPVS. `local` are the host's own addresses.
     pub fn read(vips: &BTreeSet<IpAddr>, local: &BTreeSet<IpAddr>) -> Self {
         let Ok(table) = file::open(proc_ip_vs::PATH) else { return Self::default() };
-        Self::of(BufReader::new(table).lines().map_while(Result::ok), vips, local)
+        let found = Self::of(BufReader::new(table).lines().map_while(Result::ok), vips, local);
+        // Only tcpcheck knows the servers that are down, or that it is trying to add.
+        let report = table_owner::served_file().and_then(file::read_state).unwrap_or_default();
+        let is_reported = VipReport::parse(&String::from_utf8_lossy(&report)).has_mixed_families;
+        Self { has_mixed_families: found.has_mixed_families || is_reported, ..found }
     }
 
     fn of(lines: impl Iterator<Item = String>, vips: &BTreeSet<IpAddr>, local: &BTreeSet<IpAddr>) -> Self {

@@ -17,8 +17,11 @@ pub enum Setup {
     VirtualServers,
     /// vrrpd has no `virtual_server`, and tcpcheck is configured with `--rules`.
     BesideRules,
-    /// The default of `--vip` otherwise, which applies once `tcpcheck watch --rules` has run.
-    OnlyWithRules,
+    /// The default of `--vip`, which applies if tcpcheck is configured with `--rules`, or once it has run with them.
+    Implied {
+        /// True in the first case.
+        has_rules_option: bool,
+    },
     /// Neither configuration mentions load balancing.
     #[default]
     FloatingIp,
@@ -64,11 +67,13 @@ pub(super) struct Assessment {
     pub(super) obstacle: Option<Obstacle>,
 }
 
-/// Why the checks do not decide. Except without rules, another director that reports a healthy server takes over.
+/// Why the checks do not decide. In the last three cases, another director that reports a healthy server takes over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Obstacle {
     #[error("no 'tcpcheck watch --rules' runs here")]
     NoRules,
+    #[error("all servers are drained")]
+    Drained,
     #[error("tcpcheck has stopped, but no other director reports a healthy server")]
     Stale,
     #[error("the servers answer with errors, but no other director reports a healthy one")]
@@ -84,7 +89,7 @@ impl Assessment {
 
     /// Returns true if this director may be unable to serve, but another one could be worse.
     pub(super) fn is_in_doubt(self) -> bool {
-        self.obstacle.is_some_and(|obstacle| obstacle != Obstacle::NoRules)
+        self.obstacle.is_some_and(|obstacle| !matches!(obstacle, Obstacle::NoRules | Obstacle::Drained))
     }
 
     /// The result in doubt, once another director is known to be better.
@@ -93,7 +98,8 @@ impl Assessment {
 
 /// Returns true if the host would refuse the clients of its VIPs without an IPVS service.
 pub(super) fn needs_table(setup: Setup, report: &CheckReport) -> bool {
-    !matches!(setup, Setup::FloatingIp | Setup::OnlyWithRules) || report.has_running_table
+    !matches!(setup, Setup::FloatingIp | Setup::Implied { has_rules_option: false })
+        || report.has_running_table
 }
 
 /// Decides whether this director can serve `vips`.
@@ -103,7 +109,8 @@ pub(super) fn assess(setup: Setup, table: KernelTable, report: &CheckReport, vip
         obstacle: Some(obstacle),
         ..Assessment::new(ability, TrackState::Off)
     };
-    if setup == Setup::OnlyWithRules && !needs_table {
+    let is_implied = matches!(setup, Setup::Implied { .. });
+    if is_implied && !needs_table {
         return without_effect(None, Obstacle::NoRules);
     }
 
@@ -119,6 +126,12 @@ pub(super) fn assess(setup: Setup, table: KernelTable, report: &CheckReport, vip
     };
     if needs_table && lacks_table {
         return Assessment::new(Some(Ability::NoService), TrackState::Down);
+    }
+    // The other director adopts no drain of a last server, and would send it clients.
+    let is_drained =
+        |vip: &IpAddr| !report.vips.served.contains_key(vip) || report.vips.drained.contains(vip);
+    if is_implied && are_servers_down && vips.iter().all(is_drained) {
+        return without_effect(Some(Ability::CanServe), Obstacle::Drained);
     }
     if are_servers_down && !vips.iter().any(|vip| report.vips.responding.contains(vip)) {
         let is_unchecked = vips.iter().any(|vip| report.vips.unchecked.contains(vip));
@@ -199,11 +212,17 @@ mod tests {
             ("10.0.0.9 up", false, false, Some(Obstacle::NoRules)),
             ("10.0.0.9 up", true, true, Some(Obstacle::Stale)),
             ("10.0.0.9 down\n10.0.0.9 responding", true, false, Some(Obstacle::Errors)),
+            ("10.0.0.9 down\n10.0.0.9 drained", true, false, Some(Obstacle::Drained)),
             ("10.0.0.8 up", true, false, Some(Obstacle::NoService)),
         ] {
             let report =
                 CheckReport { vips: VipReport::parse(served), is_current: true, has_running_table, is_stale };
-            let found = assess(Setup::OnlyWithRules, HasServices, &report, &[[10, 0, 0, 9].into()]);
+            let found = assess(
+                Setup::Implied { has_rules_option: false },
+                HasServices,
+                &report,
+                &[[10, 0, 0, 9].into()],
+            );
             assert_eq!((found.obstacle, found.is_serving), (expected, expected.is_none()), "{report:?}");
             assert_ne!(found.state, TrackState::Down, "{report:?}");
         }

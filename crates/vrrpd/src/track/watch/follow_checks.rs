@@ -79,7 +79,7 @@ impl HealthCheckMonitor {
                     self.inotify = open_inotify(watch).inspect_err(warn_of_polling).ok();
                 }
                 // A floating IP needs no such directory.
-                Err(_) if setup == Setup::OnlyWithRules => {}
+                Err(_) if setup == (Setup::Implied { has_rules_option: false }) => {}
                 Err(e) => log::error!(
                     "--follow-checks: {}: {e}: health checks will not affect priorities",
                     run_dir::LVS.path().display()
@@ -216,7 +216,9 @@ impl HealthCheckMonitor {
         let Some(path) = &self.status_file else { return };
         let old =
             served_files(path).iter().filter_map(|file| age(file)).max().filter(|age| *age > MAX_FILE_AGE);
-        if let Some(age) = old.filter(|_| !self.followers.is_empty() && self.setup != Setup::OnlyWithRules) {
+        if let Some(age) = old.filter(|_| {
+            !self.followers.is_empty() && self.setup != (Setup::Implied { has_rules_option: false })
+        }) {
             log::warn!(
                 "--follow-checks: tcpcheck's results are {} s old and may be stale: is 'tcpcheck watch --ipvs' running?",
                 age.as_secs()
