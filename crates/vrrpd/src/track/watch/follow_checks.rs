@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use lvs_core::runtime::inotify::warn_of_polling;
 use lvs_core::runtime::ownership::table_owner;
@@ -53,6 +53,8 @@ pub(super) struct HealthCheckMonitor {
     report: CheckReport,
     table: TableProbe,
     next_poll: Option<Time>,
+    /// The modification time of the status file, and when it becomes stale.
+    heartbeat: Option<(SystemTime, Time)>,
     /// The latest result for each follower, by the name of its instance.
     assessments: BTreeMap<String, Assessment>,
     /// Since when each follower has been in doubt.
@@ -135,14 +137,26 @@ impl HealthCheckMonitor {
     fn poll_table(&mut self, now: Time) {
         self.next_poll = Some(now + POLL_INTERVAL);
         self.report.has_running_table = Store::exists();
-        self.report.is_stale =
-            self.status_file.as_deref().and_then(age).is_some_and(|age| age > MAX_FILE_AGE);
+        self.report.is_stale = self.is_stale(now);
         if !needs_table(self.setup, &self.report) {
             // If a reload adds the first `virtual_server`, tcpcheck thus has two polls to add its service.
             self.table = TableProbe::default();
         } else if let Some(is_current) = self.table.poll(has_recent_report) {
             self.report.is_current = is_current;
         }
+    }
+
+    /// Returns true if tcpcheck has not touched its file for a minute. A step of the wall clock must not look like that.
+    fn is_stale(&mut self, now: Time) -> bool {
+        let Some(path) = &self.status_file else { return false };
+        let Ok(modified) = fs::metadata(path).and_then(|file| file.modified()) else { return false };
+        let expiry = match self.heartbeat {
+            Some((known, expiry)) if known == modified => expiry,
+            Some(_) => now + MAX_FILE_AGE,
+            None => now + MAX_FILE_AGE.saturating_sub(age(path).unwrap_or_default()),
+        };
+        self.heartbeat = Some((modified, expiry));
+        expiry <= now
     }
 
     /// Assesses every follower, and returns true if a result has changed.
@@ -155,6 +169,11 @@ impl HealthCheckMonitor {
             if assessment.is_in_doubt() {
                 let since = doubts.get(instance).copied().unwrap_or(now);
                 self.doubts.insert(instance.clone(), since);
+                // At the start, tcpcheck may not have reported yet.
+                let is_new = !doubts.contains_key(instance) && !before.is_empty();
+                if let Some(obstacle) = assessment.obstacle.filter(|_| is_new) {
+                    log::info!("{instance}: keeping the priority for now: {obstacle}");
+                }
                 let leads = |peer: &RangeInclusive<Time>| {
                     peer.end().since(since.max(*peer.start())) >= PEER_LEAD_TIME
                 };
