@@ -5,6 +5,7 @@ use lvs_protocol::safeguards::Safeguard;
 
 use super::Daemon;
 use crate::config::{Balanced, ConfigSource, Safeguards};
+use crate::host::vip_subnets;
 use crate::instance::Instance;
 use crate::peers::ImpliedSync;
 
@@ -40,6 +41,20 @@ impl<S: ConfigSource> Daemon<S> {
 
         if self.is_cut_off(0) != self.instances[0].router.tracked().is_cut_off {
             self.update_tracked(0, now);
+        }
+    }
+
+    /// Reloads if another interface has got the subnet of a `--vip` only now, as by DHCP.
+    pub(super) fn follow_vip_subnets(&mut self) {
+        let (Some(_), Some(Instance { spec, .. })) = (&self.implied_sync, self.instances.first()) else {
+            return;
+        };
+        let mut unplaced = spec.vips.iter().filter(|vip| vip.dev == spec.interface);
+        if unplaced
+            .any(|vip| vip_subnets::home(vip.prefix.addr, &spec.interface, &self.network.host).is_some())
+        {
+            self.runtime.request_reload(None);
+            self.handle_runtime_events();
         }
     }
 
