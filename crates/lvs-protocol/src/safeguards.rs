@@ -41,7 +41,7 @@ pub struct Safeguard {
     pub name: SafeguardKind,
     /// Whether it is in effect.
     pub state: SafeguardState,
-    /// The option that has turned it off, or why it is inactive.
+    /// The option that has turned it off or forces it, or why it is inactive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }

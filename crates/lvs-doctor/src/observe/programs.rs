@@ -6,6 +6,7 @@ use std::path::Path;
 use caps::{CapSet, Capability};
 use lvs_core::sys::process::discovery;
 use lvs_core::sys::process::proc_fs::{ProcFs, Stat};
+use lvs_protocol::options_file::Daemon;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Process {
@@ -65,7 +66,8 @@ pub(crate) fn daemons(name: &'static str) -> Vec<(u32, Vec<String>)> {
         let args = arguments(pid);
         let first = args.first().map_or("", String::as_str);
         if name == "keepalived" || first == "watch" || name == "vrrpd" && first.starts_with('-') {
-            found.push((pid, args));
+            let daemon = if name == "tcpcheck" { Daemon::Tcpcheck } else { Daemon::Vrrpd };
+            found.push((pid, daemon.with_options(pid, args)));
         }
     }
     found

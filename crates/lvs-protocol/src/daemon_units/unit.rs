@@ -1,7 +1,6 @@
 //! How vrrpd.service and tcpcheck.service build their daemon's command line.
 
 use std::collections::BTreeMap;
-use std::fmt::Display;
 use std::path::Path;
 
 use lvs_core::conf::schema::Tool;
@@ -78,10 +77,15 @@ impl Daemon {
                 Self::Tcpcheck => first == "watch",
             });
             if is_daemon {
-                lines.push(expand(self, line, |name| variable_of_process(pid, name)));
+                lines.push(self.with_options(pid, line));
             }
         }
         lines
+    }
+
+    /// Returns the command line of a running daemon with the options that it has taken from its environment.
+    pub fn with_options(self, pid: u32, line: Vec<String>) -> Vec<String> {
+        expand(self, line, |name| variable_of_process(pid, name))
     }
 
     /// Like [`Self::command_lines`], but empty while the daemon's unit is active.
@@ -100,7 +104,7 @@ impl Daemon {
 }
 
 /// Returns an environment variable of another process. A user who may not read it gets the value in the files.
-fn variable_of_process(pid: impl Display, name: &'static str) -> Option<String> {
+fn variable_of_process(pid: u32, name: &'static str) -> Option<String> {
     let Ok(environment) = std::fs::read(format!("/proc/{pid}/environ")) else {
         return Some(Variable::read(name).ok()?.value.into_iter().map(|(_, c)| c).collect());
     };

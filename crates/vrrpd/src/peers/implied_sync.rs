@@ -168,7 +168,8 @@ impl ImpliedSync {
         match (self.choice, self.site.obstacle()) {
             (Choice::Off, _) => kind.off("--no-sync-connections"),
             (Choice::Default, Some(obstacle)) => kind.inactive(obstacle),
-            (Choice::Default, None) | (Choice::On, _) => kind.active(),
+            (Choice::Default, None) => kind.active(),
+            (Choice::On, _) => Safeguard { reason: Some("--sync-connections".to_owned()), ..kind.active() },
         }
     }
 }

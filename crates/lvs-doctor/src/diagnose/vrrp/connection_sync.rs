@@ -38,7 +38,8 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     } else if sync.state == SyncState::Unconfirmed && !evidence.daemons.is_failing_over() {
         let fix = "on the other director: lvs-doctor  # the network must pass the sync port, UDP 8848";
         // With --vip, a single director or one beside keepalived has sync without having asked for it.
-        let severity = if status.safeguards.is_empty() || sync.has_had_peer { Warning } else { Note };
+        let is_default = status.safeguards.contains(&SafeguardKind::SyncConnections.active());
+        let severity = if is_default && !sync.has_had_peer { Note } else { Warning };
         if is_alone(&evidence.daemons) {
             found.add(
                 severity,
@@ -159,9 +160,10 @@ pub(in crate::diagnose) fn crash(config: &Configuration, daemons: &Daemons, ipvs
         }
         Some(sync) => ((sync.state == SyncState::Down).then_some(false), sync.detail.as_str()),
         None if setup.sync.is_some() => (None, "connection sync is configured, but no backup confirms it"),
-        None if config.has_vrrp_options => {
-            (Some(false), obstacle.as_deref().unwrap_or("vrrpd does not synchronize them"))
-        }
+        None if config.has_vrrp_options => match &obstacle {
+            Some(why) => (Some(false), why.as_str()),
+            None => (daemons.vrrp.get().map(|_| false), "vrrpd reports no connection sync"),
+        },
         None if config.has_rules && daemons.vrrp.get().is_none() => {
             (Some(false), "that takes vrrpd and a second director")
         }
