@@ -156,17 +156,13 @@ fn has_mixed_families(service: &MonitoredService) -> bool {
     tunneled.any(|server| differs(server.endpoint.addr))
 }
 
-/// Returns true if a kept server fails only by what it answers. Its health page may be broken while its clients are served.
+/// Returns true if a kept server fails only by what it answers. This director reaches it, so another one is hardly better.
 fn has_responding_server(monitor: &Monitor, service: &MonitoredService) -> bool {
     let mut kept = service.servers().filter(|(.., server)| server.health().kept);
-    kept.any(|(id, config, _)| {
+    kept.any(|(id, ..)| {
         monitor.checks_of(id).all(|check| match check.attempts.last() {
-            // Only the agent has stopped.
-            Some(Outcome::Fail(Reason::Refused)) => {
-                check.key.task.dial().is_some_and(|dial| dial.to != *config.endpoint)
-            }
             Some(Outcome::Fail(why)) => {
-                why.is_response() || matches!(why, Reason::SlowPage | Reason::SlowReply(_))
+                why.is_response() || matches!(why, Reason::Refused | Reason::SlowPage | Reason::SlowReply(_))
             }
             _ => true,
         })
