@@ -55,8 +55,13 @@ impl<'a> ImplicitChecks<'a> {
         };
 
         let own = *server.endpoint;
-        let connects = |check: &Check| check.kind == CheckKind::Tcp && *check.probe.connect_to == own;
-        let has_tcp_port = vip.port != 0 && (protocol == Protocol::Tcp || server.checks.iter().any(connects));
+        let connects = |check: &Check| {
+            matches!(check.kind, CheckKind::Tcp | CheckKind::Http(_) | CheckKind::Ssl(_))
+                && *check.probe.connect_to == own
+        };
+        // Another director answers only on its own address, where the application need not listen.
+        let is_port_certain = protocol == Protocol::Tcp && !self.includes_this_host;
+        let has_tcp_port = vip.port != 0 && (is_port_certain || server.checks.iter().any(connects));
         let is_remote = !own.addr.is_loopback() && !self.options.own_addresses.contains(&own.addr);
         (has_tcp_port && is_remote && Family::of(vip.addr) == Family::of(own.addr)).then(|| VipCheck {
             vip,
