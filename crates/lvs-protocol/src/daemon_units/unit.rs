@@ -67,7 +67,7 @@ impl Daemon {
     }
 
     /// Returns the command line of each running daemon. The program's other subcommands do not count.
-    pub(crate) fn command_lines(self) -> Vec<Vec<String>> {
+    pub fn command_lines(self) -> Vec<Vec<String>> {
         let mut lines = Vec::new();
         for (_, pid) in discovery::running(&[self.name()]) {
             let Ok(text) = std::fs::read_to_string(format!("/proc/{pid}/cmdline")) else { continue };

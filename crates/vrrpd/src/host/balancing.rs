@@ -9,6 +9,7 @@ use lvs_core::ipvs::proc_ip_vs::{self, Line};
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::runtime::ownership::table_owner;
 use lvs_core::sys::file;
+use lvs_protocol::options_file::Daemon;
 use lvs_protocol::tcpcheck::VipReport;
 
 /// What the kernel's table means for one instance.
@@ -20,6 +21,8 @@ pub struct Balancing {
     pub has_local_server: bool,
     /// True if any service has a server of the other address family. The kernel cannot add one beside a sync daemon.
     pub has_mixed_families: bool,
+    /// True if several vrrpd run on the host. The kernel's sync daemons can follow only one of them.
+    pub has_other_vrrpd: bool,
 }
 
 impl Balancing {
@@ -30,7 +33,11 @@ impl Balancing {
         // Only tcpcheck knows the servers that are down, or that it is trying to add.
         let report = table_owner::served_file().and_then(file::read_state).unwrap_or_default();
         let is_reported = VipReport::parse(&String::from_utf8_lossy(&report)).has_mixed_families;
-        Self { has_mixed_families: found.has_mixed_families || is_reported, ..found }
+        Self {
+            has_mixed_families: found.has_mixed_families || is_reported,
+            has_other_vrrpd: found.has_service && Daemon::Vrrpd.command_lines().len() > 1,
+            ..found
+        }
     }
 
     fn of(lines: impl Iterator<Item = String>, vips: &BTreeSet<IpAddr>, local: &BTreeSet<IpAddr>) -> Self {

@@ -34,6 +34,8 @@ enum Obstacle {
     NoService,
     #[error("another program runs a sync daemon")]
     OtherDaemon,
+    #[error("another vrrpd runs on this host, and the kernel's sync can follow only one")]
+    OtherVrrpd,
     #[error("a service has a server of the other address family, which the kernel cannot synchronize")]
     MixedFamilies,
 }
@@ -48,6 +50,7 @@ struct Site {
     /// True if this host is a real server too.
     is_dual_role: bool,
     has_other_daemon: bool,
+    has_other_vrrpd: bool,
     /// True once sync has begun. A script that starts its daemons later gets only the unused role, so it cannot take over.
     is_syncing: bool,
 }
@@ -58,11 +61,14 @@ impl Site {
         let is_long_empty = self.empty_since.is_some_and(|since| now.since(since) >= EMPTY_TABLE_TIME);
         self.has_service = table.has_service || self.has_service && !is_long_empty;
         self.has_mixed_families |= table.has_mixed_families;
+        self.has_other_vrrpd = table.has_other_vrrpd;
         self.is_dual_role = keeps_vip && (self.is_dual_role || table.has_local_server);
     }
 
     fn obstacle(&self) -> Option<Obstacle> {
-        if self.has_other_daemon && !self.is_syncing {
+        if self.has_other_vrrpd {
+            Some(Obstacle::OtherVrrpd)
+        } else if self.has_other_daemon && !self.is_syncing {
             Some(Obstacle::OtherDaemon)
         } else if self.has_mixed_families {
             Some(Obstacle::MixedFamilies)
@@ -193,8 +199,12 @@ fn addresses(spec: &Spec, host: &HostSnapshot) -> (BTreeSet<IpAddr>, BTreeSet<Ip
 mod tests {
     use super::*;
 
-    const SERVICE: Balancing =
-        Balancing { has_service: true, has_local_server: false, has_mixed_families: false };
+    const SERVICE: Balancing = Balancing {
+        has_service: true,
+        has_local_server: false,
+        has_mixed_families: false,
+        has_other_vrrpd: false,
+    };
 
     fn at(seconds: u64) -> Time {
         Time::ZERO + Duration::from_secs(seconds)
