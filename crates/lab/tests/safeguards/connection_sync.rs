@@ -93,3 +93,16 @@ fn own_sync_daemons_are_recognized_after_a_kill() {
     assert_eq!(safeguard(&backup.host, SyncConnections), SyncConnections.active());
     assert_connections_survive_a_crash(&site);
 }
+
+#[test]
+fn second_vrrpd_ends_the_sync_while_it_runs() {
+    let site = Site::new();
+    let _directors = site.start();
+    let host = &site.hosts[0];
+
+    let second = host.spawn("vrrpd --socket two --interface ens192 --vrid 52 --vip 10.0.0.222");
+    wait_for_reason(host, SyncConnections, "another vrrpd");
+
+    second.stop(TIMEOUT);
+    wait(TIMEOUT, "the sync to return", || safeguard(host, SyncConnections).is_active());
+}

@@ -72,7 +72,20 @@ fn errors_of_all_health_pages_move_nothing() {
 }
 
 #[test]
-fn errors_of_all_health_pages_do_not_move_the_vip_to_keepalived() {
+fn drain_of_all_servers_moves_nothing() {
+    let site = Site::new();
+    let _directors = site.start();
+
+    for server in ["10.0.0.11", "10.0.0.12"] {
+        site.hosts[0].ok(&format!("tcpcheck drain {server}"));
+    }
+
+    wait_for_reason(&site.hosts[0], FollowChecks, "drained");
+    site.assert_stays_master(0, 15);
+}
+
+#[test]
+fn errors_and_refusals_of_all_servers_do_not_move_the_vip_to_keepalived() {
     let mut site = Site::new();
     let [ours, theirs] = &site.hosts.clone();
     let _director = Director::start(ours);
@@ -87,6 +100,11 @@ fn errors_of_all_health_pages_do_not_move_the_vip_to_keepalived() {
 
     site.assert_stays_master(0, 45);
     site.assert_served();
+
+    for (_, programs) in &mut site.servers {
+        programs.clear();
+    }
+    site.assert_stays_master(0, 20);
 }
 
 #[test]

@@ -2,9 +2,9 @@
 
 use lab::fixtures::readme_setup::RULES_FILE;
 use lab::fixtures::units;
-use lab::wait;
+use lab::{Signal, wait};
 
-use crate::site::{Director, RULES, Site, TIMEOUT, VIP};
+use crate::site::{Director, RULES, Site, TIMEOUT, VIP, VRRPD_OPTIONS};
 
 fn start() -> (Site, [Director; 2]) {
     let mut site = Site::without_servers();
@@ -54,6 +54,19 @@ fn both_machines_serve_through_a_restart_of_each_vrrpd() {
         assert_both_serve(&site, master);
         connections.assert_alive();
     }
+}
+
+#[test]
+fn both_machines_serve_after_a_kill_of_the_master() {
+    let (site, [master, _backup]) = start();
+    assert_both_serve(&site, 0);
+
+    master.vrrpd.signal(Signal::SIGKILL);
+    master.vrrpd.wait_for_exit(TIMEOUT);
+    master.host.ok(&format!("vrrpd --cleanup {VRRPD_OPTIONS}"));
+
+    assert_both_serve(&site, 1);
+    assert!(master.host.ok("ipvsctl -L --daemon").contains("backup"));
 }
 
 #[test]
