@@ -84,7 +84,7 @@ fn director(lab: &Lab, number: u8, scheduling: &str, options: &str) -> (Host, Da
     host.ok("ip route add default via 10.0.0.254");
     let servers = [1, 2].map(|n| format!("-a -t 10.0.1.100:80 -r 10.0.0.{n} -g\n")).concat();
     host.write("/etc/rules", &format!("-A -t 10.0.1.100:80 {scheduling}\n{servers}"));
-    let checks = "--check http://10.0.1.100/healthz --via vip --interval 1s --reset-after 2m";
+    let checks = "--check http://10.0.1.100/healthz --reset-after 2m";
     let tcpcheck = host.spawn(&format!("tcpcheck watch --rules /etc/rules {checks} {options}"));
     tcpcheck.wait_for_line("watching", 10 * SECONDS);
     (host, tcpcheck)
@@ -106,6 +106,7 @@ fn active_directors(router: &Host) -> [(Host, Daemon); 3] {
         wait(20 * SECONDS, "the VIP is announced", || {
             host.run("ip address show vip0").stdout.contains("10.0.1.100")
         });
+        assert!(host.ok("ipvsadm -Sn").contains("10.0.1.100:80"), "the VIP has come before its service");
     }
     router.ok("ip route add 10.0.1.100 nexthop via 10.0.0.101 nexthop via 10.0.0.102 nexthop via 10.0.0.103");
     directors

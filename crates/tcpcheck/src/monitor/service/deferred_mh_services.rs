@@ -10,18 +10,17 @@ use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::time::Time;
 
 use crate::config::build_checks::ServerId;
-use crate::monitor::CheckSet;
-use crate::monitor::Monitor;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::service::services::Services;
+use crate::monitor::{CheckSet, Monitor, MonitoredService};
 
 /// The new `mh` virtual servers that stay out of the IPVS table until their checks have run.
 #[derive(Default)]
 pub(crate) struct DeferredServices {
     /// The number of missing outcomes for each waiting virtual server.
     services: BTreeMap<u32, usize>,
-    /// The checks whose outcomes are missing.
-    checks: BTreeSet<u32>,
+    /// The checks whose outcomes are missing, each with a virtual server that waits for it.
+    checks: BTreeSet<(u32, u32)>,
     /// Real servers that passed while their virtual server was waiting, and have not been reported yet.
     pub passed: Vec<ServerId>,
 }
@@ -29,18 +28,20 @@ pub(crate) struct DeferredServices {
 impl DeferredServices {
     /// Keeps each `mh` virtual server whose services are all `unused` out of the table until its checks have run.
     fn new(services: &Services, checks: &CheckSet, unused: impl Fn(&ServiceKey) -> bool, now: Time) -> Self {
-        let may_wait: Vec<bool> = services
-            .all()
-            .iter()
-            .map(|s| s.config().is_consistent() && s.keys().iter().all(&unused))
-            .collect();
+        let is_pending = |number: &u32| {
+            checks.get(*number).is_some_and(|check| {
+                !check.is_idle && (check.attempts.last().is_none() || check.state.is_rising(now))
+            })
+        };
         let mut deferred = Self::default();
-        let running = checks.numbered().filter(|(_, check)| !check.is_idle);
-        for (number, check) in running.filter(|(_, c)| c.attempts.last().is_none() || c.state.is_rising(now))
-        {
-            for id in check.servers.iter().filter(|id| may_wait[id.vs as usize]) {
-                *deferred.services.entry(id.vs).or_default() += 1;
-                deferred.checks.insert(number);
+        let new =
+            services.all().iter().filter(|s| s.config().is_consistent() && s.keys().iter().all(&unused));
+        for (id, _, server) in new.flat_map(MonitoredService::servers) {
+            // The VIP does not wait for an ignored probe, and must never arrive before its service.
+            for number in server.checks().filter(is_pending) {
+                if deferred.checks.insert((number, id.vs)) {
+                    *deferred.services.entry(id.vs).or_default() += 1;
+                }
             }
         }
         deferred
@@ -62,10 +63,7 @@ impl DeferredServices {
         let Some(check) = checks.get(number).filter(|c| !c.state.is_rising(now)) else {
             return;
         };
-        if !self.checks.remove(&number) {
-            return;
-        }
-        for id in check.servers.iter() {
+        for id in check.servers.iter().filter(|id| self.checks.remove(&(number, id.vs))) {
             let Entry::Occupied(mut open) = self.services.entry(id.vs) else { continue };
             *open.get_mut() -= 1;
             if *open.get() == 0 {
