@@ -167,7 +167,7 @@ impl Planner {
     }
 
     fn schedule(&mut self, poll: Option<Duration>, observed: &Observed, now: Time) {
-        let rest = (observed.cost * REST_FACTOR).min(MAX_REST);
+        let rest = observed.cost + (observed.cost * REST_FACTOR).min(MAX_REST);
         let pending = self.next_poll.filter(|due| now < *due);
         self.next_poll = poll.and_then(|interval| earliest([pending, Some(now + interval.max(rest))]));
 
