@@ -1,7 +1,6 @@
 //! Finds other processes, such as keepalived, in this network namespace.
 
 use std::fs;
-use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt;
 
 use caps::Capability;
@@ -60,15 +59,12 @@ fn has_net_admin(status: &str) -> bool {
     real == effective && permitted & Capability::CAP_NET_ADMIN.bitmask() != 0
 }
 
-/// Returns true if the process is in this network namespace, or if permissions prevent finding out. An exited process
-/// has no namespace.
+/// Returns true if the process is in this network namespace. An exited process has no namespace.
+///
+/// The files below `net` have their own inodes in each namespace. Unlike `ns/net`, they need no right to trace the process.
 fn shares_netns(pid: u32) -> bool {
-    let namespace = |link: &str| fs::metadata(link).map(|meta| (meta.dev(), meta.ino()));
-    match (namespace(&format!("/proc/{pid}/ns/net")), namespace("/proc/self/ns/net")) {
-        (Ok(its), Ok(ours)) => its == ours,
-        (Err(e), _) => e.kind() != ErrorKind::NotFound,
-        (_, Err(_)) => true,
-    }
+    let inode = |path: &str| fs::metadata(path).map(|meta| meta.ino()).ok();
+    inode(&format!("/proc/{pid}/net/dev")).is_some_and(|its| Some(its) == inode("/proc/self/net/dev"))
 }
 
 #[cfg(test)]
