@@ -50,7 +50,8 @@ struct Site {
     /// True if this host is a real server too.
     is_dual_role: bool,
     has_other_daemon: bool,
-    has_other_vrrpd: bool,
+    /// How many readings in a row have found another vrrpd. A single one may have caught a short command.
+    other_vrrpd_readings: u8,
     /// True once sync has begun. A script that starts its daemons later gets only the unused role, so it cannot take over.
     is_syncing: bool,
 }
@@ -61,12 +62,13 @@ impl Site {
         let is_long_empty = self.empty_since.is_some_and(|since| now.since(since) >= EMPTY_TABLE_TIME);
         self.has_service = table.has_service || self.has_service && !is_long_empty;
         self.has_mixed_families |= table.has_mixed_families;
-        self.has_other_vrrpd = table.has_other_vrrpd;
+        self.other_vrrpd_readings =
+            if table.has_other_vrrpd { self.other_vrrpd_readings.saturating_add(1) } else { 0 };
         self.is_dual_role = keeps_vip && (self.is_dual_role || table.has_local_server);
     }
 
     fn obstacle(&self) -> Option<Obstacle> {
-        if self.has_other_vrrpd {
+        if self.other_vrrpd_readings > 1 {
             Some(Obstacle::OtherVrrpd)
         } else if self.has_other_daemon && !self.is_syncing {
             Some(Obstacle::OtherDaemon)
