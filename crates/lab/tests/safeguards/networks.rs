@@ -89,3 +89,23 @@ fn gateway_of_nat_servers_goes_to_the_inner_interface() {
     // Without a gratuitous ARP on their network, the servers would reply to the dead director for up to a minute.
     site.assert_served_by(&["r1", "r2"]);
 }
+
+#[test]
+fn vip_follows_a_late_subnet_but_not_a_second_card_in_the_lan() {
+    let site = Site::new();
+    let host = &site.hosts[0];
+    host.lab().segment("inner");
+    host.nic_on("inner", "ens224", &["10.0.0.3/24"]);
+    units::write_options(host, TCPCHECK_OPTIONS, &format!("{VRRPD_OPTIONS} --vip 10.1.0.100"));
+    let _director = Director::start(host);
+    let is_on = |device, vip| host.ok(&format!("ip address show dev {device}")).contains(vip);
+
+    host.ok("ip address del 10.0.0.1/24 dev ens192");
+    wait(TIMEOUT, "the fault", || !host.holds(VIP));
+    host.ok("ip address add 10.0.0.1/24 dev ens192");
+    host.ok("ip address add 10.1.0.1/24 dev ens224");
+
+    wait(TIMEOUT, "each VIP to be on its interface", || {
+        is_on("ens192", VIP) && is_on("ens224", "10.1.0.100")
+    });
+}

@@ -39,7 +39,6 @@ impl<S: ConfigSource> Daemon<S> {
                 self.update_deadlines(at);
             } else if std::mem::take(&mut self.network.has_changed_addresses) {
                 self.find_interfaces();
-                self.follow_vip_subnets();
             } else if !self.reconciler.step(&mut self.network, now) {
                 return self.notify_queue.deliver(&self.instances, &self.reconciler, end);
             }

@@ -71,6 +71,7 @@ impl<S: ConfigSource> Daemon<S> {
     pub(super) fn read_link_changes(&mut self) {
         let changes = self.network.read_changes(clock::now());
         self.apply_changes(changes);
+        self.follow_vip_subnets();
     }
 
     /// Sends paced gratuitous ARP and applies link changes whose delay has expired.

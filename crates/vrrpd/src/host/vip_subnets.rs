@@ -47,7 +47,10 @@ pub(crate) fn home<'a>(vip: IpAddr, own: &str, host: &'a HostSnapshot) -> Option
     subnets.retain(|(name, _)| {
         *name == own || host.link(name).is_some_and(|link| link.arp && link.mac.is_some())
     });
-    other_interface(vip, own, &subnets)
+    // Until `own` has its address, as from DHCP, a second card in the same LAN would attract the VIP.
+    let is_ready =
+        subnets.iter().any(|(name, subnet)| *name == own && subnet.addr.is_ipv4() == vip.is_ipv4());
+    other_interface(vip, own, &subnets).filter(|_| is_ready)
 }
 
 /// Returns this host's global addresses that have a subnet, each with its interface.
