@@ -68,7 +68,8 @@ impl Site {
     }
 
     fn obstacle(&self) -> Option<Obstacle> {
-        if self.other_vrrpd_readings > 1 {
+        // Without its receiver, a backup that is also a real server would forward in a loop.
+        if self.other_vrrpd_readings > 1 && !self.is_dual_role {
             Some(Obstacle::OtherVrrpd)
         } else if self.has_other_daemon && !self.is_syncing {
             Some(Obstacle::OtherDaemon)
