@@ -9,6 +9,7 @@ use lvs_core::vip_status_file::{self, Served};
 /// Each follows a VIP on a line of its own.
 const UNCHECKED_SUFFIX: &str = " unchecked";
 const RESPONDING_SUFFIX: &str = " responding";
+const REACHED_SUFFIX: &str = " reached";
 const DRAINED_SUFFIX: &str = " drained";
 const MIXED_FAMILIES_LINE: &str = "mixed families";
 
@@ -21,6 +22,8 @@ pub struct VipReport {
     pub unchecked: BTreeSet<IpAddr>,
     /// The VIPs with a service that keeps a failed server, which still responds and may serve its clients.
     pub responding: BTreeSet<IpAddr>,
+    /// The VIPs with a service that keeps a failed server, which at least refuses connections.
+    pub reached: BTreeSet<IpAddr>,
     /// The VIPs whose services lack their quorum only because the admin has taken all servers out.
     pub drained: BTreeSet<IpAddr>,
     /// True if a service has a server of the other address family, even one that is down now.
@@ -35,6 +38,7 @@ impl VipReport {
             served: vip_status_file::parse(text),
             unchecked: with(UNCHECKED_SUFFIX),
             responding: with(RESPONDING_SUFFIX),
+            reached: with(REACHED_SUFFIX),
             drained: with(DRAINED_SUFFIX),
             has_mixed_families: text.lines().any(|line| line == MIXED_FAMILIES_LINE),
         }
@@ -47,6 +51,7 @@ impl fmt::Display for VipReport {
         let lists = [
             (&self.unchecked, UNCHECKED_SUFFIX),
             (&self.responding, RESPONDING_SUFFIX),
+            (&self.reached, REACHED_SUFFIX),
             (&self.drained, DRAINED_SUFFIX),
         ];
         for (vips, suffix) in lists {
@@ -70,6 +75,7 @@ mod tests {
             served: [(vip, false)].into(),
             unchecked: [vip].into(),
             responding: [vip].into(),
+            reached: [vip].into(),
             drained: [vip].into(),
             has_mixed_families: true,
         };

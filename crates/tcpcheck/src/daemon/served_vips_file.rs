@@ -103,7 +103,7 @@ impl ServedFile {
         for service in monitor.services() {
             let has_quorum = !service.is_overloaded() && has_quorum_apart_from_rolls(monitor, service);
             let is_unchecked = !has_quorum && monitor.has_unchecked_server(service);
-            let is_responding = !has_quorum && has_responding_server(monitor, service);
+            let contact = (!has_quorum).then(|| best_contact(monitor, service));
             if !has_quorum {
                 let vips = if is_drained(service) { &mut report.drained } else { &mut failed };
                 vips.extend(service.keys().iter().filter_map(vip));
@@ -113,9 +113,11 @@ impl ServedFile {
                 // The kernel refuses an unknown scheduler. With `--by-vip`, a service is added only after its VIP.
                 let is_loaded = kernel.has(key) || is_by_vip;
                 *report.served.entry(vip).or_default() |= is_loaded && has_quorum;
-                if is_loaded && is_responding {
-                    report.responding.insert(vip);
-                }
+                match contact.filter(|_| is_loaded) {
+                    Some(Contact::Responds) => report.responding.insert(vip),
+                    Some(Contact::Refuses) => report.reached.insert(vip),
+                    Some(Contact::Silent) | None => false,
+                };
                 if is_loaded && is_unchecked {
                     report.unchecked.insert(vip);
                 }
@@ -156,17 +158,31 @@ fn has_mixed_families(service: &MonitoredService) -> bool {
     tunneled.any(|server| differs(server.endpoint.addr))
 }
 
-/// Returns true if a kept server fails only by what it answers. This director reaches it, so another one is hardly better.
-fn has_responding_server(monitor: &Monitor, service: &MonitoredService) -> bool {
-    let mut kept = service.servers().filter(|(.., server)| server.health().kept);
-    kept.any(|(id, ..)| {
-        monitor.checks_of(id).all(|check| match check.attempts.last() {
-            Some(Outcome::Fail(why)) => {
-                why.is_response() || matches!(why, Reason::Refused | Reason::SlowPage | Reason::SlowReply(_))
+/// What the checks get from a failed server.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Contact {
+    Silent,
+    Refuses,
+    /// Its health page may be broken while its clients are served.
+    Responds,
+}
+
+/// Returns the best contact with a kept server. Each server counts with its worst check.
+fn best_contact(monitor: &Monitor, service: &MonitoredService) -> Contact {
+    let kept = service.servers().filter(|(.., server)| server.health().kept);
+    let contacts = kept.map(|(id, config, _)| {
+        let checks = monitor.checks_of(id).map(|check| match check.attempts.last() {
+            Some(Outcome::Fail(Reason::Refused)) => {
+                let is_agent = check.key.task.dial().is_some_and(|dial| dial.to != *config.endpoint);
+                if is_agent { Contact::Responds } else { Contact::Refuses }
             }
-            _ => true,
-        })
-    })
+            Some(Outcome::Fail(Reason::SlowPage | Reason::SlowReply(_))) => Contact::Responds,
+            Some(Outcome::Fail(why)) if !why.is_response() => Contact::Silent,
+            _ => Contact::Responds,
+        });
+        checks.min().unwrap_or(Contact::Responds)
+    });
+    contacts.max().unwrap_or(Contact::Silent)
 }
 
 /// Returns the VIP of a service, or `None` for a fwmark service.

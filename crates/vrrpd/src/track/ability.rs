@@ -76,7 +76,7 @@ pub(super) enum Obstacle {
     Drained,
     #[error("tcpcheck has stopped, but no other director reports a healthy server")]
     Stale,
-    #[error("the servers answer with errors, but no other director reports a healthy one")]
+    #[error("the servers answer with errors or refusals, but no other director reports a healthy one")]
     Errors,
     #[error("no service is on a VIP, and no other director reports a healthy one")]
     NoService,
@@ -133,7 +133,10 @@ pub(super) fn assess(setup: Setup, table: KernelTable, report: &CheckReport, vip
     if is_implied && are_servers_down && vips.iter().all(is_drained) {
         return without_effect(Some(Ability::CanServe), Obstacle::Drained);
     }
-    if are_servers_down && !vips.iter().any(|vip| report.vips.responding.contains(vip)) {
+    // With the option, a refusal moves the VIP even without a peer's report, as where each director has its own server.
+    let responds =
+        |vip| report.vips.responding.contains(vip) || is_implied && report.vips.reached.contains(vip);
+    if are_servers_down && !vips.iter().any(responds) {
         let is_unchecked = vips.iter().any(|vip| report.vips.unchecked.contains(vip));
         return Assessment { is_unchecked, ..Assessment::new(Some(Ability::NoServer), TrackState::Down) };
     }
