@@ -44,6 +44,8 @@ struct Saved {
     blocked_probes: Vec<(ServiceKey, Endpoint)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     failed_probes: Vec<(ServiceKey, Endpoint)>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    presumed_probes: Vec<(ServiceKey, Endpoint)>,
 }
 
 /// What a daemon with `--announce` has set up outside the table. The next daemon cleans it up after a crash.
@@ -103,6 +105,7 @@ pub(crate) fn load(path: &Path) -> anyhow::Result<DaemonState> {
         kept: saved.kept.into_iter().collect(),
         blocked_probes: saved.blocked_probes.into_iter().collect(),
         failed_probes: saved.failed_probes.into_iter().collect(),
+        presumed_probes: saved.presumed_probes.into_iter().collect(),
         ..SavedState::default()
     };
     Ok(DaemonState { saved_state, config: saved.config, checks: saved.checks })
@@ -134,6 +137,7 @@ pub(crate) fn save(path: &Path, state: DaemonState, host_changes: HostChanges) -
         kept,
         blocked_probes,
         failed_probes,
+        presumed_probes,
         was_quiescent,
         ..
     } = state.saved_state;
@@ -148,6 +152,7 @@ pub(crate) fn save(path: &Path, state: DaemonState, host_changes: HostChanges) -
         kept: kept.into_iter().collect(),
         blocked_probes: blocked_probes.into_iter().collect(),
         failed_probes: failed_probes.into_iter().collect(),
+        presumed_probes: presumed_probes.into_iter().collect(),
         by_hand: edits
             .into_iter()
             .map(|(op, weight_in_file)| SavedChange { rule: op.to_string(), weight_in_file })

@@ -22,7 +22,7 @@ pub(crate) enum VipTrust {
     Blocked,
     /// The first probes were blocked, but all have passed since this time.
     PassingSince(Time),
-    /// No probe has passed, but clients have failed too, or the previous daemon has kept the server out.
+    /// No probe has passed, but clients have failed too.
     PresumedUntil(Time),
     /// The server is known to accept the probes. This state is final.
     Trusted,
@@ -34,10 +34,15 @@ impl VipTrust {
         matches!(self, Self::Trusted | Self::PresumedUntil(_))
     }
 
+    /// Returns a presumption that begins now.
+    pub(crate) fn presumed(now: Time) -> Self {
+        Self::PresumedUntil(now + PRESUMPTION_TIME)
+    }
+
     /// Makes the failures count for a while, although no probe has passed.
     pub(crate) fn presume(&mut self, now: Time) {
         if !self.is_proven() {
-            *self = Self::PresumedUntil(now + PRESUMPTION_TIME);
+            *self = Self::presumed(now);
         }
     }
 

@@ -130,10 +130,20 @@ impl Monitor {
         }
     }
 
-    /// Returns true if a check that needed proof keeps its server out of service.
-    pub(in crate::monitor) fn has_failed_proven_probe(&self, id: ServerId) -> bool {
-        self.checks_of(id)
-            .any(|check| check.key.task.needs_proof() && check.vip_trust.is_proven() && !check.state.is_up())
+    /// Restores the trust in the implicit checks of a server that one of them kept out under the previous daemon.
+    pub(in crate::monitor) fn restore_proof(&mut self, id: ServerId, trust: VipTrust) {
+        for (number, _) in self.services.server(id).all_checks() {
+            if let Some(check) = self.checks.get_mut(number).filter(|check| check.key.task.needs_proof()) {
+                check.vip_trust = trust;
+            }
+        }
+        self.services.edit_server(id).set_probe(VipProbe::default());
+    }
+
+    /// Returns the trust in the implicit check that keeps a server out of service.
+    pub(in crate::monitor) fn trust_in_failed_probe(&self, id: ServerId) -> Option<VipTrust> {
+        let failed = self.checks_of(id).filter(|check| check.key.task.needs_proof() && !check.state.is_up());
+        failed.map(|check| check.vip_trust).find(|trust| trust.is_proven())
     }
 
     /// Marks the probes and their standbys among the checks of a real server.
@@ -221,7 +231,7 @@ impl Monitor {
             return None;
         }
 
-        if self.awaits_proof(id) {
+        if self.server(id).probe_check().and_then(|number| self.checks.get(number)).is_some_and(lacks_proof) {
             return Some(format!(
                 "{}: real server {} does not answer the probe of the VIP, and stays in service while its clients succeed; \
                  run 'rs-prep check' on it",

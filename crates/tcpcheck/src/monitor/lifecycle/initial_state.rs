@@ -12,6 +12,7 @@ use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::DrainMode;
 
+use crate::checks::via_vip::VipTrust;
 use crate::config::build_checks::{ServerId, configured_checks, servers};
 use crate::config::options::Options;
 use crate::config::server_order::ServerOrder;
@@ -49,8 +50,10 @@ pub(crate) struct SavedState {
     pub kept: BTreeSet<(ServiceKey, Endpoint)>,
     /// The servers whose `--via vip` probe is blocked, in the same form.
     pub blocked_probes: BTreeSet<(ServiceKey, Endpoint)>,
-    /// The servers that a probe keeps out although it needs proof, in the same form.
+    /// The servers that an implicit check keeps out after it has passed before, in the same form.
     pub failed_probes: BTreeSet<(ServiceKey, Endpoint)>,
+    /// The servers that such a check keeps out although it has never passed.
+    pub presumed_probes: BTreeSet<(ServiceKey, Endpoint)>,
     /// The manual edits of services.
     pub service_edits: Vec<edit::ServiceChange>,
     /// The servers that were drained before the restart. Their weight of 0 was not requested by a check.
@@ -138,7 +141,8 @@ impl Monitor {
             Some(weight).filter(|weight| is_own && serves(id) && !(is_temporary && *weight == 0))
         });
 
-        monitor.restore_proofs(&saved_state.failed_probes, now);
+        monitor.restore_proofs(&saved_state.failed_probes, VipTrust::Trusted);
+        monitor.restore_proofs(&saved_state.presumed_probes, VipTrust::presumed(now));
         monitor.update_all(now);
         commands.extend(standby_checks::stop_unneeded(&mut monitor.checks, &monitor.services, now));
         monitor.services.restore_manual_edits(saved_state.edits, found);
@@ -156,7 +160,9 @@ impl Monitor {
         SavedState {
             kept: self.saved_names(|id| self.server(id).health().kept),
             blocked_probes: self.saved_names(|id| self.server(id).probe().role == Role::Blocked),
-            failed_probes: self.saved_names(|id| self.has_failed_proven_probe(id)),
+            failed_probes: self.saved_names(|id| self.trust_in_failed_probe(id) == Some(VipTrust::Trusted)),
+            presumed_probes: self
+                .saved_names(|id| matches!(self.trust_in_failed_probe(id), Some(VipTrust::PresumedUntil(_)))),
             owned: self.services.owned(),
             was_quiescent: self.options.quiesces(),
             drains: self.drains.clone(),
@@ -184,11 +190,10 @@ impl Monitor {
         }
     }
 
-    fn restore_proofs(&mut self, failed: &BTreeSet<(ServiceKey, Endpoint)>, now: Time) {
+    fn restore_proofs(&mut self, failed: &BTreeSet<(ServiceKey, Endpoint)>, trust: VipTrust) {
         for (id, ..) in servers(&Arc::clone(&self.config)) {
             if self.saved_name(id).is_some_and(|name| failed.contains(&name)) {
-                self.presume_proof(id, now);
-                self.services.edit_server(id).set_probe(VipProbe::default());
+                self.restore_proof(id, trust);
             }
         }
     }
