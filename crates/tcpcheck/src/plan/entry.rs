@@ -54,6 +54,18 @@ pub(super) fn entry(server: &Server, situation: Situation) -> Entry {
     if is_listed { Entry::Closed } else { Entry::Absent }
 }
 
+/// Returns true if a server needs `expire_quiescent_template`, or is out of the table only for lack of it.
+pub(super) fn wants_template(server: &Server, now: Time) -> bool {
+    let best_case = Situation {
+        now,
+        sticky_clients: StickyClients::Move,
+        enables_template: true,
+        has_sticky_suspect: false,
+        flush_end: None,
+    };
+    server.is_leaving(now) && (server.is_listed || entry(server, best_case) == Entry::Closed)
+}
+
 /// Returns true if a server that is down has weight 0. Once one has been removed, neither a drain nor a new timer adds it again.
 fn failed_server_stays(server: &Server, situation: Situation) -> bool {
     let Server { service, policy, inhibits, is_listed, .. } = *server;

@@ -9,7 +9,7 @@ use lvs_core::time::{Time, earliest};
 use lvs_protocol::tcpcheck::Drained;
 
 use super::decide::{SysctlPlan, plan};
-use super::entry::Entry;
+use super::entry::{Entry, wants_template};
 use super::facts::{Drain, EntryId, Health, Host, Server};
 use super::observation::{Listings, Observed, Reads};
 use super::table::{self, Layout, WantedTable};
@@ -116,7 +116,7 @@ impl Planner {
     }
 
     fn has_leaving_server(&self, now: Time) -> bool {
-        self.facts().any(|server| server.is_listed && server.is_leaving(now))
+        self.facts().any(|server| wants_template(server, now))
     }
 
     /// Makes the plan. Returns its sysctls, and the log lines about entries that no event explains.

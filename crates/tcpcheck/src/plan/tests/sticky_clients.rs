@@ -65,6 +65,21 @@ fn weight_0_from_another_program_ends_the_sysctl_at_the_next_poll() {
 }
 
 #[test]
+fn rolled_server_stays_out_while_another_programs_clients_must_stay() {
+    let mut director = start();
+    let (key, endpoint) = director.add_foreign_server(1, SESSIONS);
+    director.set_clients(1, Clients { has_open_connections: false, ..SESSIONS });
+    director.play(Step::Roll(1), None);
+    assert_eq!((director.weights(), director.cycle.sysctls.template), (vec![0, 10, 10, 1], true));
+
+    director.cycle.kernel.apply(&[Op::EditServer(key, endpoint, Server::new(Forward::Route, 0))]);
+    for _ in 0..5 {
+        director.play(Step::Wait, None);
+        assert_eq!((director.weights(), director.cycle.sysctls.template), (vec![10, 10, 0], false));
+    }
+}
+
+#[test]
 fn drain_ends_the_sysctl_in_the_same_cycle_and_the_failed_server_stays_out() {
     let mut director = start();
     director.play(refusal(), None);
