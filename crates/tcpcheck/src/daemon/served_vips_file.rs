@@ -113,7 +113,7 @@ impl ServedFile {
                 // The kernel refuses an unknown scheduler. With `--by-vip`, a service is added only after its VIP.
                 let is_loaded = kernel.has(key) || is_by_vip;
                 *report.served.entry(vip).or_default() |= is_loaded && has_quorum;
-                match contact.filter(|_| is_loaded) {
+                match contact.filter(|_| is_loaded).map(|contact| contact.min(self.contact_limit(vip))) {
                     Some(Contact::Responds) => report.responding.insert(vip),
                     Some(Contact::Refuses) => report.reached.insert(vip),
                     Some(Contact::Silent) | None => false,
@@ -125,6 +125,19 @@ impl ServedFile {
         }
         report.drained.retain(|vip| !failed.contains(vip));
         self.write(report, now);
+    }
+
+    /// Returns the worst contact so far in a VIP's outage. If lucky attempts raised it, the VIP would follow the last luck.
+    fn contact_limit(&self, vip: IpAddr) -> Contact {
+        let VipReport { served, drained, responding, reached, .. } = &self.written;
+        let has_failed = served.get(&vip) == Some(&false) && !drained.contains(&vip);
+        if !has_failed || responding.contains(&vip) {
+            Contact::Responds
+        } else if reached.contains(&vip) {
+            Contact::Refuses
+        } else {
+            Contact::Silent
+        }
     }
 
     fn path(&self) -> io::Result<PathBuf> {
@@ -159,7 +172,7 @@ fn has_mixed_families(service: &MonitoredService) -> bool {
 }
 
 /// What the checks get from a failed server.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Contact {
     Silent,
     Refuses,
@@ -169,6 +182,10 @@ enum Contact {
 
 /// Returns the best contact with a kept server. Each server counts with its worst check.
 fn best_contact(monitor: &Monitor, service: &MonitoredService) -> Contact {
+    // A full backlog drops connections, so single attempts say nothing in a peak.
+    if service.is_overloaded() {
+        return Contact::Responds;
+    }
     let kept = service.servers().filter(|(.., server)| server.health().kept);
     let contacts = kept.map(|(id, config, _)| {
         let checks = monitor.checks_of(id).map(|check| match check.attempts.last() {
@@ -188,4 +205,24 @@ fn best_contact(monitor: &Monitor, service: &MonitoredService) -> Contact {
 /// Returns the VIP of a service, or `None` for a fwmark service.
 pub(crate) fn vip(key: &ServiceKey) -> Option<IpAddr> {
     Some(key.vip()?.addr)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn contact_only_gets_worse_during_an_outage() {
+        for (written, limit) in [
+            ("", Contact::Responds),
+            ("10.0.0.9 up", Contact::Responds),
+            ("10.0.0.9 down\n10.0.0.9 drained", Contact::Responds),
+            ("10.0.0.9 down\n10.0.0.9 responding", Contact::Responds),
+            ("10.0.0.9 down\n10.0.0.9 reached", Contact::Refuses),
+            ("10.0.0.9 down", Contact::Silent),
+        ] {
+            let file = ServedFile { written: VipReport::parse(written), ..ServedFile::new(None) };
+            assert_eq!(file.contact_limit([10, 0, 0, 9].into()), limit, "{written}");
+        }
+    }
 }
