@@ -1,6 +1,6 @@
 //! Publishes the VIPs that this host can serve in a file for `vrrpd --follow-checks`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -23,6 +23,8 @@ use crate::rules::Rules;
 
 /// How often the file's modification time is updated, so that vrrpd can see that the daemon is alive.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
+/// For how long the answer of a failed server counts.
+const CONTACT_MEMORY: Duration = Duration::from_secs(30);
 
 /// The file that tells vrrpd which VIPs are served.
 pub(super) struct ServedFile {
@@ -33,11 +35,18 @@ pub(super) struct ServedFile {
     /// When to rewrite or touch the file next.
     due: Option<Time>,
     failed: bool,
+    contacts: RecentContacts,
 }
 
 impl ServedFile {
     pub(super) fn new(place: Option<usize>) -> Self {
-        Self { place: place.unwrap_or(1), written: VipReport::default(), due: None, failed: false }
+        Self {
+            place: place.unwrap_or(1),
+            written: VipReport::default(),
+            due: None,
+            failed: false,
+            contacts: RecentContacts::default(),
+        }
     }
 
     /// Returns when [`Self::publish`] must run even without a change.
@@ -113,7 +122,7 @@ impl ServedFile {
                 // The kernel refuses an unknown scheduler. With `--by-vip`, a service is added only after its VIP.
                 let is_loaded = kernel.has(key) || is_by_vip;
                 *report.served.entry(vip).or_default() |= is_loaded && has_quorum;
-                match contact.filter(|_| is_loaded).map(|contact| contact.min(self.contact_limit(vip))) {
+                match contact.filter(|_| is_loaded).map(|contact| self.contacts.record(vip, contact, now)) {
                     Some(Contact::Responds) => report.responding.insert(vip),
                     Some(Contact::Refuses) => report.reached.insert(vip),
                     Some(Contact::Silent) | None => false,
@@ -125,19 +134,6 @@ impl ServedFile {
         }
         report.drained.retain(|vip| !failed.contains(vip));
         self.write(report, now);
-    }
-
-    /// Returns the worst contact so far in a VIP's outage. If lucky attempts raised it, the VIP would follow the last luck.
-    fn contact_limit(&self, vip: IpAddr) -> Contact {
-        let VipReport { served, drained, responding, reached, .. } = &self.written;
-        let has_failed = served.get(&vip) == Some(&false) && !drained.contains(&vip);
-        if !has_failed || responding.contains(&vip) {
-            Contact::Responds
-        } else if reached.contains(&vip) {
-            Contact::Refuses
-        } else {
-            Contact::Silent
-        }
     }
 
     fn path(&self) -> io::Result<PathBuf> {
@@ -180,12 +176,22 @@ enum Contact {
     Responds,
 }
 
+/// When each VIP last had each kind of contact. In an overload, single attempts succeed by luck, and the VIP must not follow them.
+#[derive(Default)]
+struct RecentContacts(BTreeMap<(IpAddr, Contact), Time>);
+
+impl RecentContacts {
+    /// Records a contact, and returns the VIP's best recent one.
+    fn record(&mut self, vip: IpAddr, contact: Contact, now: Time) -> Contact {
+        self.0.insert((vip, contact), now);
+        let own = self.0.range((vip, contact)..=(vip, Contact::Responds));
+        let mut recent = own.filter(|(_, time)| now.since(**time) < CONTACT_MEMORY);
+        recent.next_back().map_or(contact, |((_, best), _)| *best)
+    }
+}
+
 /// Returns the best contact with a kept server. Each server counts with its worst check.
 fn best_contact(monitor: &Monitor, service: &MonitoredService) -> Contact {
-    // A full backlog drops connections, so single attempts say nothing in a peak.
-    if service.is_overloaded() {
-        return Contact::Responds;
-    }
     let kept = service.servers().filter(|(.., server)| server.health().kept);
     let contacts = kept.map(|(id, config, _)| {
         let checks = monitor.checks_of(id).map(|check| match check.attempts.last() {
@@ -212,17 +218,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn contact_only_gets_worse_during_an_outage() {
-        for (written, limit) in [
-            ("", Contact::Responds),
-            ("10.0.0.9 up", Contact::Responds),
-            ("10.0.0.9 down\n10.0.0.9 drained", Contact::Responds),
-            ("10.0.0.9 down\n10.0.0.9 responding", Contact::Responds),
-            ("10.0.0.9 down\n10.0.0.9 reached", Contact::Refuses),
-            ("10.0.0.9 down", Contact::Silent),
+    fn answer_counts_at_once_and_for_30_seconds() {
+        let mut contacts = RecentContacts::default();
+        for (seconds, contact, expected) in [
+            (0, Contact::Silent, Contact::Silent),
+            (1, Contact::Responds, Contact::Responds),
+            (20, Contact::Refuses, Contact::Responds),
+            (31, Contact::Silent, Contact::Refuses),
+            (50, Contact::Silent, Contact::Silent),
         ] {
-            let file = ServedFile { written: VipReport::parse(written), ..ServedFile::new(None) };
-            assert_eq!(file.contact_limit([10, 0, 0, 9].into()), limit, "{written}");
+            let now = Time::ZERO + Duration::from_secs(seconds);
+            assert_eq!(contacts.record([10, 0, 0, 9].into(), contact, now), expected, "at {seconds} s");
         }
     }
 }
