@@ -17,6 +17,8 @@ use lvs_protocol::tcpcheck::VipReport;
 pub struct Balancing {
     /// True if a service is on a VIP, or has a firewall mark and therefore may be.
     pub has_service: bool,
+    /// True if a service is on another address.
+    pub has_other_service: bool,
     /// True if this host is a real server of a service on a VIP.
     pub has_local_server: bool,
     /// True if any service has a server of the other address family. The kernel cannot add one beside a sync daemon.
@@ -50,6 +52,7 @@ impl Balancing {
                     ServiceKey::Addr { vip, .. } => {
                         let is_ours = vips.contains(&vip.addr);
                         found.has_service |= is_ours;
+                        found.has_other_service |= !is_ours;
                         found.has_local_server |= is_ours && local.contains(&server.addr);
                         found.has_mixed_families |= Family::of(vip.addr) != Family::of(server.addr);
                     }

@@ -47,6 +47,7 @@ struct Site {
     empty_since: Option<Time>,
     has_service: bool,
     has_mixed_families: bool,
+    has_other_service: bool,
     /// True if this host is a real server too.
     is_dual_role: bool,
     has_other_daemon: bool,
@@ -62,6 +63,7 @@ impl Site {
         let is_long_empty = self.empty_since.is_some_and(|since| now.since(since) >= EMPTY_TABLE_TIME);
         self.has_service = table.has_service || self.has_service && !is_long_empty;
         self.has_mixed_families |= table.has_mixed_families;
+        self.has_other_service |= table.has_other_service;
         self.other_vrrpd_readings =
             if table.has_other_vrrpd { self.other_vrrpd_readings.saturating_add(1) } else { 0 };
         self.is_dual_role = keeps_vip && (self.is_dual_role || table.has_local_server);
@@ -69,7 +71,9 @@ impl Site {
 
     fn obstacle(&self) -> Option<Obstacle> {
         // Without its receiver, a backup that is also a real server would forward in a loop.
-        if self.other_vrrpd_readings > 1 && !self.is_dual_role {
+        // With it, the host forwards nothing, not even for the other vrrpd's services.
+        let needs_receiver = self.is_dual_role && !self.has_other_service;
+        if self.other_vrrpd_readings > 1 && !needs_receiver {
             Some(Obstacle::OtherVrrpd)
         } else if self.has_other_daemon && !self.is_syncing {
             Some(Obstacle::OtherDaemon)
@@ -204,6 +208,7 @@ mod tests {
 
     const SERVICE: Balancing = Balancing {
         has_service: true,
+        has_other_service: false,
         has_local_server: false,
         has_mixed_families: false,
         has_other_vrrpd: false,
