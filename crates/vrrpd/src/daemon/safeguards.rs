@@ -44,15 +44,20 @@ impl<S: ConfigSource> Daemon<S> {
         }
     }
 
-    /// Reloads if another interface has got the subnet of a `--vip` only now, as by DHCP.
+    /// Reloads if another interface has got the subnet of a `--vip` only now, as by DHCP, or if that interface is gone.
     pub(super) fn follow_vip_subnets(&mut self) {
         let (Some(_), Some(Instance { spec, .. })) = (&self.implied_sync, self.instances.first()) else {
             return;
         };
-        let mut unplaced = spec.vips.iter().filter(|vip| vip.dev == spec.interface);
-        if unplaced
-            .any(|vip| vip_subnets::home(vip.prefix.addr, &spec.interface, &self.network.host).is_some())
-        {
+        let host = &self.network.host;
+        let must_move = spec.vips.iter().any(|vip| {
+            if vip.dev == spec.interface {
+                vip_subnets::home(vip.prefix.addr, &spec.interface, host).is_some()
+            } else {
+                host.link(&vip.dev).is_none()
+            }
+        });
+        if must_move {
             self.runtime.request_reload(None);
             self.handle_runtime_events();
         }
