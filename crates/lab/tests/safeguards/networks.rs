@@ -108,4 +108,7 @@ fn vip_follows_a_late_subnet_but_not_a_second_card_in_the_lan() {
     wait(TIMEOUT, "each VIP to be on its interface", || {
         is_on("ens192", VIP) && is_on("ens224", "10.1.0.100")
     });
+
+    host.ok("ip link del ens224");
+    wait(TIMEOUT, "the VIP to return from the deleted interface", || is_on("ens192", "10.1.0.100"));
 }
