@@ -21,7 +21,7 @@ use super::client_connections::{Clients, Framing};
 
 use crate::sys::file;
 
-const MAX_REQUEST_BYTES: usize = 4096;
+const MAX_REQUEST_BYTES: usize = 64 << 10;
 /// Timeout for testing whether another daemon listens at the same path.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
