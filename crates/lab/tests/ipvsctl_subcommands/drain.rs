@@ -133,7 +133,7 @@ fn drain_with_sh_sets_fallback_until_resume() {
     assert!(drain.stdout.contains("sh-fallback"), "{drain}");
     assert!(!drain.stdout.contains("warning"), "{drain}");
     assert_eq!(refused(), 0);
-    let last = cluster.director.run("ipvsctl drain -r 192.168.15.103 --timeout 100ms");
+    let last = cluster.director.run("ipvsctl drain -r 192.168.15.103 --force --timeout 100ms");
     assert!(last.stdout.contains("has no real server left"), "{last}");
     cluster.director.ok("ipvsctl resume 192.168.15.102 192.168.15.103");
     assert_eq!(cluster.director.ok("ipvsadm -Sn"), before);

@@ -62,8 +62,11 @@ pub(crate) struct Args {
     /// Do not wait for clients that persistence binds to the servers; they can return until the servers are removed
     #[arg(long, conflicts_with = "undo")]
     skip_persistent: bool,
-    /// Change nothing and fail if a service would be left without a real server
+    /// Drain the servers even if a service is left without a real server
     #[arg(long, conflicts_with = "undo")]
+    force: bool,
+    /// Refuse to drain even a service's only server
+    #[arg(long, conflicts_with = "undo", hide_short_help = true)]
     require_quorum: bool,
     /// Restore the previous weights, like 'ipvsctl resume'
     #[arg(long, hide_short_help = true)]
@@ -117,10 +120,14 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     }
     let mut client = Client::open()?;
     let (targets, lock) = args.which.find(&mut client, "drain")?;
-    if args.require_quorum {
-        if let Some(key) = targets::emptied_service(&entries(&mut client)?, &targets) {
+    if !args.force {
+        let mut guarded = entries(&mut client)?;
+        // A service with a single server cannot stay up during its maintenance in any case.
+        guarded.retain(|entry| args.require_quorum || entry.servers.len() > 1);
+        if let Some(key) = targets::emptied_service(&guarded, &targets) {
             return Err(Failure::Refused(format!(
-                "nothing is drained, because {key} would be left without a real server; resume or add another first"
+                "nothing is drained, because {key} would be left without a real server, and refuse its clients; \
+                 resume or add another first, or drain with --force"
             )));
         }
     }
