@@ -9,7 +9,7 @@ use crate::{expect_exit, finish_update, install_update};
 const RULES: &str = "-A -t 10.0.0.100:80 -s rr
     -a -t 10.0.0.100:80 -r 10.0.0.1:80 -m\n-a -t 10.0.0.100:80 -r 10.0.0.2:80 -m\n";
 const NGINX: &str = "daemon off; master_process off; user root; pid /run/nginx.pid; events {}
-    http { access_log off; server { listen 80;
+    http { access_log off; server { listen 80; listen 9200;
     if (-f /run/$server_addr.500) { return 500; } if (-f /run/$server_addr.503) { return 503; } return 200; } }";
 const WARNING: &str = "warning: 10.0.0.1 responded with 503 during the update of 10.0.0.2";
 const FAILURE: &str = "10.0.0.1 has failed a check after its update";
@@ -23,13 +23,18 @@ struct SecondUpdate {
 }
 
 impl SecondUpdate {
+    /// Begins a roll whose servers have a health agent on another port.
     fn begin(options: &str) -> Self {
+        Self::with_check("10.0.0.100:80=http://:9200/", options)
+    }
+
+    fn with_check(url: &str, options: &str) -> Self {
         let director = Director::new(RULES);
         director.backends.write("/etc/site.conf", NGINX);
         let nginx = start_nginx(&director.backends);
         let host = &director.host;
         host.ok("ip address add 10.0.0.100/32 dev ens192");
-        let watch = host.spawn(&format!("tcpcheck watch --rules {FILE} --check http://10.0.0.100/"));
+        let watch = host.spawn(&format!("tcpcheck watch --rules {FILE} --check {url}"));
         watch.wait_for_line("watching", 10 * SECONDS);
         install_update(host);
         let roll = host.spawn(&format!("tcpcheck roll {options} 10.0.0.1 10.0.0.2 -- /etc/update"));
@@ -84,6 +89,19 @@ fn strict_counts_a_503_that_has_ended() {
 }
 
 #[test]
+fn a_503_on_the_servers_own_port_counts_by_default() {
+    for (options, status, message) in
+        [("", 1, FAILURE), ("--settle 0", 1, FAILURE), ("--no-strict", 0, WARNING)]
+    {
+        let update = SecondUpdate::with_check("http://10.0.0.100/", options);
+        update.fail_donor(503);
+        update.repair_donor();
+        finish_update(&update.director.host, 0);
+        expect_exit(&update.roll, status, &[message]);
+    }
+}
+
+#[test]
 fn a_503_that_begins_after_the_update_fails_the_roll() {
     let update = SecondUpdate::begin("");
     update.finish();
@@ -94,8 +112,10 @@ fn a_503_that_begins_after_the_update_fails_the_roll() {
 }
 
 #[test]
-fn another_outage_before_the_503_counts_unless_settling_is_off() {
-    for (options, status, messages) in [("--settle 1s", 1, &[FAILURE][..]), ("--settle 0", 0, &[])] {
+fn another_outage_before_the_503_counts_unless_settling_and_strictness_are_off() {
+    for (options, status, messages) in
+        [("--settle 1s", 1, &[FAILURE][..]), ("--no-strict --settle 0", 0, &[])]
+    {
         let update = SecondUpdate::begin(options);
         for http_status in [500, 503] {
             update.fail_donor(http_status);

@@ -35,6 +35,8 @@ pub struct CheckHistory {
     pub is_only_slow: bool,
     /// When the server last went down, in nanoseconds of the monotonic clock.
     pub went_down: Option<u64>,
+    /// When a check of the server's own port, rather than of a health agent, last began to get HTTP status 503.
+    pub own_503: Option<u64>,
     /// The latest failed attempts of all its checks.
     pub latest: FailureTimes,
 }

@@ -54,7 +54,11 @@ fn check_history(monitor: &Monitor, selected: Drained) -> CheckHistory {
         history.is_down |= !server.health().up;
         history.went_down = history.went_down.max(server.died().map(|(time, _)| time.as_nanos()));
         for check in monitor.checks_of(id) {
-            history.latest.merge(check.attempts.failure_times());
+            let times = check.attempts.failure_times();
+            history.latest.merge(times);
+            if !check.is_agent_of(monitor.endpoint(id)) {
+                history.own_503 = history.own_503.max(times.first_503);
+            }
         }
         if !monitor.is_passing(id) {
             not_passing.push(id);

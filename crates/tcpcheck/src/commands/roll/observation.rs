@@ -30,6 +30,25 @@ pub(super) enum Failure {
     Other,
 }
 
+/// Which responses with status 503 during a later update are failures of an updated server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Strictness {
+    All,
+    /// Those on its own port, where a proxy reports a crashed application. An agent on another port may report a donor.
+    OwnPort,
+    Lenient,
+}
+
+impl Strictness {
+    pub(super) fn excuses_503(self, state: &RollState, since: Time) -> bool {
+        match self {
+            Self::All => false,
+            Self::OwnPort => !is_after(state.history.own_503, since),
+            Self::Lenient => true,
+        }
+    }
+}
+
 /// Returns the state of a server that has settled at `since`. Of its past failures, only the signs of a crash count,
 /// because a long roll would otherwise fail on any sporadic error.
 pub(super) fn after_settling(state: &RollState, since: Time) -> Verdict {

@@ -13,8 +13,9 @@ use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
 use lvs_protocol::tcpcheck::{Client, DrainOwner, Drained, Request, RollState, WARNING_PREFIX};
 
-use super::observation::{Failure, Settling, Verdict};
+use super::observation::{Failure, Settling, Strictness, Verdict};
 use super::preconditions::{check_capacity, check_plan, check_vips, sort_plan};
+use super::twin::Twin;
 use super::update_command;
 use super::updated_servers::{UpdatedServers, describe_failure};
 use crate::commands::attendance::attend;
@@ -43,9 +44,12 @@ pub(crate) struct RollArgs {
     /// Go on only after a server has been back in service this long without a failed check
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse_duration)]
     settle: Duration,
-    /// Fail if an updated server responds with 503 during a later update; omit it for Galera
-    #[arg(long)]
+    /// Also fail if a health agent on another port responds with 503 during a later update; omit it for Galera
+    #[arg(long, hide_short_help = true)]
     strict: bool,
+    /// Go on if an updated server has responded with 503 during a later update, and has recovered
+    #[arg(long, conflicts_with = "strict", hide_short_help = true)]
+    no_strict: bool,
     /// Put the server in place of TEXT in the command's arguments, as xargs does
     #[arg(short = 'I', value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
     placeholder: Option<String>,
@@ -55,6 +59,14 @@ pub(crate) struct RollArgs {
 }
 
 impl RollArgs {
+    fn strictness(&self) -> Strictness {
+        match (self.strict, self.no_strict) {
+            (true, _) => Strictness::All,
+            (false, false) => Strictness::OwnPort,
+            (false, true) => Strictness::Lenient,
+        }
+    }
+
     /// Rejects a placeholder that no argument contains, because the command would then be the same for every server.
     fn check_placeholder(&self) -> Result<(), UsageError> {
         match &self.placeholder {
@@ -113,11 +125,11 @@ fn roll_all(args: &RollArgs, daemon: &Client, program: &Path, plan: &[(Drained, 
     // From here on, a signal ends the current step instead of the process.
     let signals = Wait::start(Duration::from_secs(u32::MAX.into()))?;
     let servers: Vec<Drained> = plan.iter().map(|(server, _)| *server).collect();
-    let mut done = UpdatedServers::new(args.settle, args.strict);
+    let mut done = UpdatedServers::new(args.settle, args.strictness());
     let is_shared = confirmation::discover(daemon)?.is_some();
     for (index, &(server, ref state)) in plan.iter().enumerate() {
-        let step =
-            Step { args, daemon, server, done: &done, is_repeat: state.drained_by.is_some(), is_shared };
+        let (twin, is_repeat) = (Twin::of(daemon, server)?, state.drained_by.is_some());
+        let step = Step { args, daemon, server, twin, done: &done, is_repeat, is_shared };
         let excused = step
             .run(program, &signals)
             .map_err(|e| anyhow!("{e:#}\n{}", step.what_remains(&servers[index..])))?;

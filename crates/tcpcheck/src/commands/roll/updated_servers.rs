@@ -11,22 +11,22 @@ use lvs_core::sys::clock;
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::{Client, Drained, RollState};
 
-use super::observation::{Failure, Verdict, after_settling, has_only_paused, without_outages};
+use super::observation::{Failure, Strictness, Verdict, after_settling, has_only_paused, without_outages};
 use crate::commands::servers::silent_vip_hint;
 
 /// The servers that a roll has updated so far.
 pub(super) struct UpdatedServers {
     /// Each server with the time from which its failures count.
     servers: Vec<(Drained, Time)>,
-    /// False with `--settle 0` but not `--strict`, where a server may go down and recover unless it refuses a check.
+    /// False with `--settle 0` and `--no-strict`, where a server may go down and recover unless it refuses a check.
     counts_outages: bool,
-    /// True with `--strict`, where a 503 is a failure like any other.
-    is_strict: bool,
+    strictness: Strictness,
 }
 
 impl UpdatedServers {
-    pub(super) fn new(settle: Duration, is_strict: bool) -> Self {
-        Self { servers: Vec::new(), counts_outages: is_strict || !settle.is_zero(), is_strict }
+    pub(super) fn new(settle: Duration, strictness: Strictness) -> Self {
+        let counts_outages = strictness != Strictness::Lenient || !settle.is_zero();
+        Self { servers: Vec::new(), counts_outages, strictness }
     }
 
     pub(super) fn count(&self) -> usize {
@@ -48,11 +48,12 @@ impl UpdatedServers {
         Ok(restarted)
     }
 
-    /// Returns the servers whose only failure is a past 503 that began during the `update` of another. `--strict` excuses none.
+    /// Returns the servers whose only failure is a past 503 that began during the `update` of another, and is excused.
     pub(super) fn paused_during(&self, daemon: &Client, update: &Range<Time>) -> Result<Vec<Drained>> {
         let mut paused = Vec::new();
         for &(earlier, since) in &self.servers {
-            if !self.is_strict && has_only_paused(&daemon.roll_state(earlier)?, since, update) {
+            let state = daemon.roll_state(earlier)?;
+            if self.strictness.excuses_503(&state, since) && has_only_paused(&state, since, update) {
                 paused.push(earlier);
             }
         }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use lvs_core::addr::Endpoint;
 use lvs_core::time::Time;
 use smallvec::SmallVec;
 
@@ -73,6 +74,11 @@ impl MonitoredCheck {
             history: AttemptHistory::default(),
             response_times: None,
         }
+    }
+
+    /// Returns true if this check asks another port than the server's own, such as a replica's health agent.
+    pub(crate) fn is_agent_of(&self, server: Endpoint) -> bool {
+        server.port != 0 && self.key.task.dial().is_some_and(|dial| dial.to.port != server.port)
     }
 }
 

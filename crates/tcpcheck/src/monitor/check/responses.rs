@@ -75,11 +75,10 @@ impl Monitor {
     /// Returns true if a check of another port than the server's own has taken it down with an answer, as the agent of a
     /// stale replica gives.
     pub(crate) fn is_rejected_by_agent(&self, id: ServerId) -> bool {
-        let port = self.endpoint(id).port;
-        self.checks_of(id).filter(|check| port != 0 && !check.state.is_up()).any(|check| {
+        self.checks_of(id).filter(|check| !check.state.is_up()).any(|check| {
             let has_answer =
                 matches!(check.attempts.last(), Some(Outcome::Fail(reason)) if reason.is_response());
-            has_answer && check.key.task.dial().is_some_and(|dial| dial.to.port != port)
+            has_answer && check.is_agent_of(self.endpoint(id))
         })
     }
 
