@@ -84,7 +84,7 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
         Some(Action::Status(args)) => client::status(&args),
         Some(Action::Metrics(args)) => client::metrics(&args),
         Some(Action::Drain(args)) => commands::drain::drain(&args),
-        Some(Action::Resume(args)) => commands::drain::resume(&args),
+        Some(Action::Resume(args)) => commands::drain::resume::run(&args),
         Some(Action::Roll(args)) => roll::run(&args),
         Some(Action::Explain(args)) => explain::run(&args),
         Some(Action::Reload(args)) => client::reload(&args),

@@ -64,16 +64,31 @@ fn refused_drain_changes_nothing() {
         let _watch = (tool == "tcpcheck").then(|| director.watch(""));
         assert_refused(host, &format!("{tool} drain 10.0.0.1 10.0.0.7"), "10.0.0.7");
         assert_refused(host, &format!("{tool} drain {}10.0.0.7", "10.0.0.1 ".repeat(500)), "10.0.0.7");
-        let guarded = format!("{tool} drain --require-quorum");
+        let guarded = format!("{tool} drain");
         assert_refused(host, &format!("{guarded} 10.0.0.1 10.0.0.2"), "nothing is drained");
         host.ok(&format!("{guarded} 10.0.0.1"));
         host.ok(&format!("{guarded} 10.0.0.1"));
-        assert_refused(host, &format!("{guarded} 10.0.0.2"), "nothing is drained");
+        assert_refused(host, &format!("{guarded} 10.0.0.2"), "--force");
+        host.ok(&format!("{guarded} --force 10.0.0.2"));
+        host.ok(&format!("{tool} resume 10.0.0.2"));
         assert_refused(host, &format!("{tool} resume 10.0.0.1 10.0.0.7"), "10.0.0.7");
         host.ok(&format!("{tool} resume 10.0.0.1"));
         host.ok("ipvsctl -e -t 10.0.0.100:80 -r 10.0.0.1 -w 0");
         assert_refused(host, &format!("{guarded} 10.0.0.2"), "nothing is drained");
         host.ok("ipvsctl -e -t 10.0.0.100:80 -r 10.0.0.1 -w 1");
+    }
+}
+
+#[test]
+fn only_require_quorum_keeps_the_single_server_of_a_service() {
+    let director = Director::new("-A -t 10.0.0.100:80 -s rr\n-a -t 10.0.0.100:80 -r 10.0.0.1 -g\n");
+    let (host, _server) = (&director.host, director.serve(80));
+    host.ok(&format!("ipvsctl apply {FILE}"));
+    for tool in ["ipvsctl", "tcpcheck"] {
+        let _watch = (tool == "tcpcheck").then(|| director.watch(""));
+        assert_refused(host, &format!("{tool} drain --require-quorum 10.0.0.1"), "nothing is drained");
+        host.ok(&format!("{tool} drain 10.0.0.1"));
+        host.ok(&format!("{tool} resume 10.0.0.1"));
     }
 }
 

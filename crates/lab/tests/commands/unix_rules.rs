@@ -129,7 +129,7 @@ fn every_subcommand_follows_the_output_rules() {
 
     assert_eq!(bash(host, "tcpcheck status --watch >&9").status, 1);
     assert_eq!(bash(host, "vrrpd status --watch >&9").status, 0);
-    assert_eq!(bash(host, "tcpcheck drain 10.0.0.2 10.0.0.1 >&9").status, 0);
+    assert_eq!(bash(host, "tcpcheck drain --force 10.0.0.2 10.0.0.1 >&9").status, 0);
     assert!(director.table().contains("10.0.0.1:80 -g -w 0"));
 }
 
@@ -175,7 +175,7 @@ fn ctrl_c_stops_the_calling_script_after_the_cleanup() {
         host.read("/proc/net/ip_vs_conn").contains("TCP ")
     });
     assert_eq!(check_output_rules(host, "ipvsctl connections --json"), None);
-    check_interrupt_rules(host, "tcpcheck drain 10.0.0.1 --wait 1m", "stays drained");
+    check_interrupt_rules(host, "tcpcheck drain --force 10.0.0.1 --wait 1m", "stays drained");
     check_interrupt_rules(host, "tcpcheck roll 10.0.0.2 -- true", "remaining: 10.0.0.2");
     check_interrupt_rules(host, "tcpcheck resume 10.0.0.2 --wait 1m", "nothing is resumed");
     tcpcheck.stop(5 * SECONDS);

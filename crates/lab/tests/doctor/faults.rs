@@ -39,7 +39,7 @@ const DIRECTOR_FAULTS: &[Fault<'_>] = &[
     fault("d1", "edit '/protocol TCP/d'; tcpcheck reload", PRINTED, &[("d1", "no-protocol")]),
     fault("d1", "edit 's/10.0.0.100 80/10.0.0.100 8080/'; tcpcheck reload", PRINTED, &[("d1", "port-differs")]),
     fault("d1", "edit 's/10.0.0.100 80/10.0.0.99 80/'; tcpcheck reload", PRINTED, &[("d1", "vip-not-moved")]),
-    fault("d1", "tcpcheck drain 10.0.0.11 10.0.0.12", PRINTED, &[("d1", "no-usable-server")]),
+    fault("d1", "tcpcheck drain --force 10.0.0.11 10.0.0.12", PRINTED, &[("d1", "no-usable-server")]),
     fault("d1", "stop tcpcheck; edit '/TCP_CHECK/,/}/d'; ipvsctl -C", PRINTED, &[("d1", "service-missing")]),
     fault("d1", "restore", PRINTED, &[("d1", "daemon-stopped")]),
     fault("d1", "signal STOP tcpcheck", "signal CONT tcpcheck", &[("d1", "daemon-unresponsive")]),

@@ -101,7 +101,7 @@ impl Sessions<'_> {
         // Every client returns during the update.
         self.site.machine(A).host.script("/run/update", "sleep 3");
         let [first, second] = servers.map(Node::ipv4);
-        self.run(A, &format!("tcpcheck roll --strict --settle 1s {first} {second} -- /run/update"), &servers);
+        self.run(A, &format!("tcpcheck roll --settle 1s {first} {second} -- /run/update"), &servers);
         for session in &self.all {
             assert!(!servers.contains(&session.server), "the roll has not moved {:?}", session.flow);
         }

@@ -38,7 +38,7 @@ fn declined_drain_of_the_last_server_stays_declined_while_that_server_is_down() 
     let network = Network::new();
     let [master, backup] = network.pair(&Files::plain());
     backup.confirmed("tcpcheck drain 10.0.0.1 10.0.0.2");
-    assert!(backup.host.run("tcpcheck drain 10.0.0.3").stderr.contains("did not confirm 10.0.0.3"));
+    assert!(backup.host.run("tcpcheck drain --force 10.0.0.3").stderr.contains("did not confirm 10.0.0.3"));
 
     master.host.ok("ip route add unreachable 10.0.0.0/30");
     wait(30 * SECONDS, "the failed servers", || master.count_down() == 3);
@@ -49,7 +49,7 @@ fn declined_drain_of_the_last_server_stays_declined_while_that_server_is_down() 
 
 #[test]
 fn wait_for_the_last_server_fails_until_the_drain_is_repeated_on_the_other_director() {
-    const DRAIN: &str = "tcpcheck drain 10.0.0.1 10.0.0.2 10.0.0.3 --wait 1m";
+    const DRAIN: &str = "tcpcheck drain --force 10.0.0.1 10.0.0.2 10.0.0.3 --wait 1m";
     let network = Network::new();
     let [first, second] = network.pair(&Files::plain());
 

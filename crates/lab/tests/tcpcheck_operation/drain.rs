@@ -34,14 +34,14 @@ fn drain_is_refused_if_state_cannot_be_saved() {
     wait(5 * SECONDS, "the service is in the table", || has_weight(&director, "10.0.0.1:80", 1));
     director.host.ok("tcpcheck drain 10.0.0.2:80");
     director.host.sh("cat /dev/zero >/run/lvs/full");
-    for (subcommand, server, weight) in [("drain", "10.0.0.1:80", 1), ("resume", "10.0.0.2:80", 0)] {
+    for (subcommand, server, weight) in [("drain --force", "10.0.0.1:80", 1), ("resume", "10.0.0.2:80", 0)] {
         let refused = director.host.run(&format!("tcpcheck {subcommand} {server}"));
         assert_eq!(refused.status, 1, "{refused}");
         assert!(refused.stderr.contains("is not done") && refused.stdout.is_empty(), "{refused}");
         assert!(has_weight(&director, server, weight), "{}", director.table());
     }
     director.host.ok("rm /run/lvs/full");
-    director.host.ok("tcpcheck drain 10.0.0.1:80");
+    director.host.ok("tcpcheck drain --force 10.0.0.1:80");
     watch.kill();
     let _watch = director.watch("");
     assert!(
@@ -92,7 +92,8 @@ fn drain_wait_ends_with_last_connection() {
     // Expire closed connections sooner than after two minutes.
     director.host.ok("ipvsctl --set 0 10 0");
 
-    let drain = |time: &str| director.host.run(&format!("tcpcheck drain 192.168.15.102:80 --wait {time}"));
+    let drain =
+        |time: &str| director.host.run(&format!("tcpcheck drain --force 192.168.15.102:80 --wait {time}"));
     let early = drain("1s");
     assert_eq!(early.status, 1, "{early}");
     assert!(
@@ -108,21 +109,23 @@ fn drain_wait_ends_with_last_connection() {
     held.kill();
     let closed = drain("20s --skip-inactive");
     assert!(closed.status == 0 && closed.stdout.ends_with("no open connection is left\n"), "{closed}");
-    let done = drain("20s");
+    let sticky = drain("20s");
+    assert!(sticky.status == 1 && sticky.stderr.contains("0 inactive, 1 persistent"), "{sticky}");
+    let done = drain("20s --skip-persistent");
     assert_eq!(done.status, 0, "{done}");
     assert!(done.stdout.ends_with("no connection is left\n"), "{done}");
 }
 
 #[test]
-fn require_quorum_does_not_count_a_server_whose_check_is_retrying() {
+fn drain_does_not_count_a_server_whose_check_is_retrying() {
     let director = Director::new(&two_servers("").replace("retry 1\n", "retry 1000\n"));
     let (first, _second) = (director.serve(1001), director.serve(1002));
     let _watch = director.watch("");
     director.host.ok("tcpcheck resume 10.0.0.1 --wait 5s");
     first.kill();
     wait(5 * SECONDS, "a failed attempt", || director.host.ok("tcpcheck status").contains("refused"));
-    assert_eq!(director.host.run("tcpcheck drain 10.0.0.2 --require-quorum").status, 1);
-    director.host.ok("tcpcheck drain 10.0.0.1 --require-quorum");
+    assert_eq!(director.host.run("tcpcheck drain 10.0.0.2").status, 1);
+    director.host.ok("tcpcheck drain 10.0.0.1");
 }
 
 #[test]
@@ -132,4 +135,31 @@ fn resume_does_not_wait_for_suspended_checks() {
     director.host.ok("tcpcheck drain 10.0.0.1 --require-quorum");
     director.host.ok("tcpcheck resume 10.0.0.1 --wait 5s");
     director.expect(&[1, 2]);
+    director.host.ok("tcpcheck drain 10.0.0.1");
+    assert_eq!(director.host.run("tcpcheck resume 10.0.0.1").stderr, "");
+    director.expect(&[1, 2]);
+}
+
+#[test]
+fn resumed_server_gets_clients_only_after_a_new_check() {
+    let director = Director::new(&two_servers("").replace("retry 1\n", "retry 1000\n"));
+    let (first, _second) = (director.serve(1001), director.serve(1002));
+    let (host, _watch) = (&director.host, director.watch(""));
+    host.ok("tcpcheck resume 10.0.0.1 10.0.0.2 --wait 5s");
+    let has_clients = || director.table().contains("10.0.0.1:80 -g -w 1");
+    assert!(has_clients(), "{}", director.table());
+
+    host.ok("tcpcheck drain 10.0.0.1");
+    first.kill();
+    let resume = host.run("tcpcheck resume 10.0.0.1");
+    assert!(resume.status == 0 && resume.stderr.contains("10.0.0.1:80 is down"), "{resume}");
+    assert!(!has_clients(), "{}", director.table());
+
+    let first = director.serve(1001);
+    wait(10 * SECONDS, "the server returns", has_clients);
+
+    host.ok("tcpcheck drain 10.0.0.1");
+    first.kill();
+    host.ok("tcpcheck resume --force 10.0.0.1");
+    assert!(has_clients(), "{}", director.table());
 }

@@ -190,7 +190,7 @@ fn drain_warns_only_of_the_clients_that_reset_after_leaves() {
         let _daemon = restart_with_reset_after(&site);
         drop(site.idle_connections());
 
-        let output = site.director.run("tcpcheck drain 10.0.0.1 10.0.0.2");
+        let output = site.director.run("tcpcheck drain --force 10.0.0.1 10.0.0.2");
 
         assert_eq!(output.stderr.contains("can still reach a drained server"), warns, "{output}");
     }

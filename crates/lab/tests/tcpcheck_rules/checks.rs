@@ -40,7 +40,7 @@ fn drain_warns_of_refusals_only_if_no_kept_server_gets_clients() {
     site.fail(1);
     daemon.wait_for_line("quorum lost", 20 * SECONDS);
     for (server, weight, warning) in [(2, 1, "go to one that fails its check"), (1, 0, "are refused")] {
-        let drain = site.director.run(&format!("tcpcheck drain 10.0.0.{server}"));
+        let drain = site.director.run(&format!("tcpcheck drain --force 10.0.0.{server}"));
         assert!(drain.stderr.contains(warning), "{drain}");
         site.expect(&[(1, weight), (2, 0)]);
     }

@@ -167,7 +167,7 @@ fn doctor_names_the_drain_that_removes_hung_servers() {
 
     site.applications.set(0, Condition::HealthPageSlow);
     for director in &site.directors {
-        director.host.ok("tcpcheck drain --now 192.168.15.108 192.168.15.109 192.168.15.110");
+        director.host.ok("tcpcheck drain --now --force 192.168.15.108 192.168.15.109 192.168.15.110");
     }
     assert_serves(site);
 }

@@ -190,7 +190,7 @@ impl Runbook {
             self.on_director(&format!("tcpcheck resume {address}"), "");
         } else {
             self.drained.insert(address);
-            self.on_director(&format!("tcpcheck drain {address}"), "");
+            self.on_director(&format!("tcpcheck drain --force {address}"), "");
         }
     }
 

@@ -313,7 +313,7 @@ fn draining_the_last_server_warns_and_fails_the_status() {
     let director = &site.ours.director;
     assert_eq!(director.run("tcpcheck drain 10.0.0.1").stderr, "");
     assert_eq!(director.run("tcpcheck status").status, 0);
-    let last = director.run("tcpcheck drain 10.0.0.2");
+    let last = director.run("tcpcheck drain --force 10.0.0.2");
     assert!(last.stderr.contains("warning: 10.0.0.100:80: no real server is left"), "{last}");
     assert_eq!(director.run("tcpcheck status").status, 1);
     director.ok("tcpcheck resume 10.0.0.1");

@@ -116,7 +116,7 @@ fn undrained_servers(old: &Service, new: &Service) -> Option<Verdict> {
 
 fn advise_evacuation(servers: Vec<SocketAddr>) -> String {
     let servers = Vec::from_iter(servers.into_iter().map(drain_argument)).join(" ");
-    format!("before you delete a server, run on the master: tcpcheck drain {servers} --evacuate --wait 10m")
+    format!("before you delete a server, run on the master: tcpcheck drain {servers} --evacuate")
 }
 
 /// Asks for confirmation of a stream whose last line has no end. A cut within a line can leave a valid line.

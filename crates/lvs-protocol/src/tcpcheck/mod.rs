@@ -10,7 +10,7 @@ mod unproven_service;
 mod vip_report;
 
 pub use client::{Client, ClientError, encode_response};
-pub use request::{Request, RequestError, WARNING_PREFIX, rule_line};
+pub use request::{Guard, Request, RequestError, WARNING_PREFIX, rule_line};
 pub use roll_state::{CheckHistory, DrainOwner, FailureTimes, RollState};
 pub use service_name::ServiceName;
 pub use silent_vip::{CheckResult, SilentVip};

@@ -1,18 +1,48 @@
 //! The requests of tcpcheck's control socket, their text form, and who may send each.
 
 use std::fmt;
+use std::str::FromStr;
 use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::rule::{self, Command, NoNames};
+use lvs_core::time::Time;
 
 use super::{DrainMode, Drained, InvalidServer};
 use crate::ipvs_sysctl::IpvsSysctl;
 
 /// The prefix of the response lines that a client prints on standard error.
 pub const WARNING_PREFIX: &str = "warning: ";
+
+/// Which services must keep their quorum, or a drain is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Guard {
+    /// Those with several servers. One with a single server cannot stay up during its maintenance in any case.
+    Redundant,
+    /// All of them.
+    All,
+    /// None of them.
+    Off,
+}
+
+impl Guard {
+    /// Returns the end of a request line.
+    fn suffix(self) -> &'static str {
+        match self {
+            Self::Redundant => "",
+            Self::All => " quorum",
+            Self::Off => " force",
+        }
+    }
+
+    /// Splits the guard off the arguments of a request.
+    fn split(arguments: &str) -> (&str, Self) {
+        let strip = |guard: Self| Some((arguments.strip_suffix(guard.suffix())?, guard));
+        strip(Self::All).or(strip(Self::Off)).unwrap_or((arguments, Self::Redundant))
+    }
+}
 
 /// A request to the daemon. It displays as the line that is sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,8 +75,8 @@ pub enum Request {
         servers: Vec<Drained>,
         /// What happens to their connections.
         mode: DrainMode,
-        /// True if every service must keep its quorum and a real server.
-        require_quorum: bool,
+        /// Which services must keep their quorum.
+        guard: Guard,
     },
     /// Drains the servers if every service keeps its quorum. One that has left the table stays out.
     BeginEvacuation(Vec<Drained>),
@@ -64,6 +94,9 @@ pub enum Request {
     Confirmations,
     /// Names a check of the server that has passed no attempt begun within this time. The response is empty if all have.
     Checked(Drained, Duration),
+    /// Starts each check of these drained servers that has not decided since this time, and lets its next attempt decide.
+    /// Names one of those checks. The response is empty if there is none.
+    Recheck(Vec<Drained>, Time),
     /// Names a service in which the server gets no new clients. The response is empty if there is none.
     Serving(Drained),
     /// Returns the server's [`RollState`](super::RollState) as JSON.
@@ -76,8 +109,8 @@ pub enum Request {
     JoinRoll {
         /// The servers to drain.
         servers: Vec<Drained>,
-        /// True if every service must keep its quorum and a real server.
-        require_quorum: bool,
+        /// Which services must keep their quorum.
+        guard: Guard,
     },
     /// Fails if the daemon cannot move the clients of these servers, or only together with those of another.
     CanMove(Vec<Drained>),
@@ -116,9 +149,15 @@ pub enum RequestError {
     /// The drain that a command waits for has ended.
     #[error("{0} was resumed meanwhile, so it gets new clients")]
     Resumed(Drained),
-    /// The named service needs the servers.
+    /// The named service needs the servers of a roll or an evacuation.
     #[error("nothing is drained, because {0} would be left without its quorum; see 'tcpcheck status'")]
     NoQuorum(String),
+    /// The named service needs the servers of a drain.
+    #[error(
+        "nothing is drained, because {0} would be left without its quorum, and lose its clients; see 'tcpcheck status', \
+         or drain with --force"
+    )]
+    Guarded(String),
     /// A roll cannot drain a server on the other active directors.
     #[error(
         "a roll cannot drain the other active-active directors; use 'tcpcheck drain' and 'resume' on each"
@@ -168,10 +207,10 @@ impl Request {
             ("skip-warmup", "") => Self::SkipWarmup,
             ("sync", "rules") => Self::SyncRules,
             ("drain", arguments) => {
-                let (arguments, require_quorum) = strip_flag(arguments, " quorum");
-                let (list, now) = strip_flag(arguments, " now");
-                let mode = if now { DrainMode::Now } else { DrainMode::Graceful };
-                Self::Drain { servers: servers(list)?, mode, require_quorum }
+                let (arguments, guard) = Guard::split(arguments);
+                let now = arguments.strip_suffix(" now").map(|list| (list, DrainMode::Now));
+                let (list, mode) = now.unwrap_or((arguments, DrainMode::Graceful));
+                Self::Drain { servers: servers(list)?, mode, guard }
             }
             ("begin-evacuation", list) => Self::BeginEvacuation(servers(list)?),
             ("finish-evacuation", list) => Self::FinishEvacuation(servers(list)?),
@@ -181,9 +220,12 @@ impl Request {
             ("resume", list) => Self::Resume(servers(list)?),
             ("confirmations", "") => Self::Confirmations,
             ("checked", arguments) => {
-                let (server, age) = arguments.split_once(' ').ok_or_else(unknown)?;
-                let milliseconds: u32 = age.parse().map_err(|_| unknown())?;
+                let (server, milliseconds) = split_number::<u32>(arguments).ok_or_else(unknown)?;
                 Self::Checked(server.parse()?, Duration::from_millis(milliseconds.into()))
+            }
+            ("recheck", arguments) => {
+                let (list, since) = split_number(arguments).ok_or_else(unknown)?;
+                Self::Recheck(servers(list)?, Time::from_nanos(since))
             }
             ("serving", server) => Self::Serving(server.parse()?),
             ("roll-state", server) => Self::RollState(server.parse()?),
@@ -191,8 +233,8 @@ impl Request {
             ("attend", "") => Self::Attend(Vec::new()),
             ("attend", list) => Self::Attend(servers(list)?),
             ("join-roll", arguments) => {
-                let (list, require_quorum) = strip_flag(arguments, " quorum");
-                Self::JoinRoll { servers: servers(list)?, require_quorum }
+                let (list, guard) = Guard::split(arguments);
+                Self::JoinRoll { servers: servers(list)?, guard }
             }
             ("can-move", list) => Self::CanMove(servers(list)?),
             ("deleting", "") => Self::Deleting,
@@ -202,8 +244,10 @@ impl Request {
     }
 }
 
-fn strip_flag<'a>(arguments: &'a str, flag: &str) -> (&'a str, bool) {
-    arguments.strip_suffix(flag).map_or((arguments, false), |rest| (rest, true))
+/// Splits a number off the end of the arguments.
+fn split_number<T: FromStr>(arguments: &str) -> Option<(&str, T)> {
+    let (rest, number) = arguments.rsplit_once(' ')?;
+    Some((rest, number.parse().ok()?))
 }
 
 impl fmt::Display for Request {
@@ -222,10 +266,9 @@ impl fmt::Display for Request {
             Self::Invocation => f.write_str("invocation"),
             Self::Services => f.write_str("services"),
             Self::SkipWarmup => f.write_str("skip-warmup"),
-            Self::Drain { servers, mode, require_quorum } => {
+            Self::Drain { servers, mode, guard } => {
                 let now = if *mode == DrainMode::Now { " now" } else { "" };
-                let quorum = if *require_quorum { " quorum" } else { "" };
-                write!(f, "drain {}{now}{quorum}", list(servers))
+                write!(f, "drain {}{now}{}", list(servers), guard.suffix())
             }
             Self::BeginEvacuation(servers) => write!(f, "begin-evacuation {}", list(servers)),
             Self::FinishEvacuation(servers) => write!(f, "finish-evacuation {}", list(servers)),
@@ -235,13 +278,12 @@ impl fmt::Display for Request {
             Self::Resume(servers) => write!(f, "resume {}", list(servers)),
             Self::Confirmations => f.write_str("confirmations"),
             Self::Checked(server, age) => write!(f, "checked {server} {}", age.as_millis()),
+            Self::Recheck(servers, since) => write!(f, "recheck {} {}", list(servers), since.as_nanos()),
             Self::Serving(server) => write!(f, "serving {server}"),
             Self::RollState(server) => write!(f, "roll-state {server}"),
             Self::RollDrain(server) => write!(f, "roll-drain {server}"),
             Self::Attend(servers) => f.write_str(format!("attend {}", list(servers)).trim_end()),
-            Self::JoinRoll { servers, require_quorum } => {
-                write!(f, "join-roll {}{}", list(servers), if *require_quorum { " quorum" } else { "" })
-            }
+            Self::JoinRoll { servers, guard } => write!(f, "join-roll {}{}", list(servers), guard.suffix()),
             Self::CanMove(servers) => write!(f, "can-move {}", list(servers)),
             Self::Resets => f.write_str("resets"),
             Self::Deleting => f.write_str("deleting"),

@@ -10,6 +10,9 @@ use serde::{Deserialize, Serialize};
 pub struct RollState {
     /// Who has drained the server or one of its ports.
     pub drained_by: Option<DrainOwner>,
+    /// True if a roll is running on this host, and has drained the server or one of its ports.
+    #[serde(default)]
+    pub is_being_rolled: bool,
     /// True if the server is up, and the last attempt of none of its checks has failed.
     pub is_passing: bool,
     /// How the server's checks have failed.

@@ -41,7 +41,7 @@ pub(crate) enum Verdict {
 pub(crate) struct CheckState {
     schedule: Arc<Schedule>,
     up: bool,
-    /// True until the first attempt has finished. Until then, `up` is an assumption.
+    /// True while `up` is an assumption: until the first attempt has finished, or the one that precedes a resume.
     assumed: bool,
     /// The number of consecutive failed attempts.
     failures: u32,
@@ -59,6 +59,8 @@ pub(crate) struct CheckState {
     changed: Time,
     /// When the latest passed attempt began.
     last_pass_began: Time,
+    /// When the latest failed attempt ended.
+    last_failure: Time,
     due: Time,
     random: Rng,
 }
@@ -82,6 +84,7 @@ impl CheckState {
             outages: 0,
             changed: now,
             last_pass_began: Time::ZERO,
+            last_failure: Time::ZERO,
             due,
             random,
         }
@@ -105,6 +108,18 @@ impl CheckState {
     /// Returns true if the server is up, an attempt that began after `time` has passed, and none has failed since.
     pub(crate) fn has_passed_since(&self, time: Time) -> bool {
         self.up && self.failures == 0 && self.last_pass_began > time
+    }
+
+    /// Returns true if an attempt after `time` has passed, or has failed and left the server down.
+    pub(crate) fn has_decided_since(&self, time: Time) -> bool {
+        if self.failures == 0 { self.last_pass_began > time } else { !self.up && self.last_failure > time }
+    }
+
+    /// Makes the next attempt due now. If it fails, the server is down without retries, which would only protect clients
+    /// that a drained server does not get.
+    pub(crate) fn decide_at_once(&mut self, now: Time) {
+        self.assumed |= self.up;
+        self.due = now;
     }
 
     /// Returns when the latest passed attempt began.
@@ -224,6 +239,7 @@ impl CheckState {
     }
 
     fn failed(&mut self, now: Time) -> Option<Verdict> {
+        self.last_failure = now;
         self.passes = 0;
         self.passing_since = None;
         if self.failures == 0 {

@@ -6,7 +6,8 @@ use lvs_protocol::help::{Group, MAX_COLUMNS, group_subcommands};
 use lvs_protocol::options_file::{CheckCommand, Daemon, default_config};
 
 use crate::commands::client::{SocketArgs, StatusArgs};
-use crate::commands::drain::{DrainArgs, ResumeArgs};
+use crate::commands::drain::DrainArgs;
+use crate::commands::drain::resume::ResumeArgs;
 use crate::commands::explain::ExplainArgs;
 use crate::commands::once::args::OnceArgs;
 use crate::commands::roll::RollArgs;
@@ -22,9 +23,9 @@ const EXAMPLES: &str = "\
 'tcpcheck watch -h' shows the daemon's everyday options, and 'tcpcheck watch --help' shows all.
 
 Examples:
-  tcpcheck status                                                    # on a director
-  tcpcheck roll --strict 192.168.15.109 192.168.15.110 -- ./update   # deploy, on the master
-  tcpcheck 192.168.15.109:443 192.168.15.110:443 --timeout 10s       # check once";
+  tcpcheck status                                                # on a director
+  tcpcheck roll 192.168.15.109 192.168.15.110 -- ./update        # deploy, on the master
+  tcpcheck 192.168.15.109:443 192.168.15.110:443 --timeout 10s   # check once";
 const WATCH_EXAMPLES: &str = "\
 'tcpcheck watch -h' shows the everyday options, and 'tcpcheck watch --help' shows all.
 The service reads the options from TCPCHECK_OPTIONS in /etc/default/lvs-tools.
@@ -64,11 +65,11 @@ pub(crate) enum Action {
     /// Take real servers out of service
     #[command(
         after_help = "Existing connections continue unless --now is given. 'tcpcheck resume' ends the drain.\n\n\
-        Example: tcpcheck drain 192.168.15.109 --evacuate --wait 10m"
+        Example: tcpcheck drain 192.168.15.109 --evacuate"
     )]
     Drain(DrainArgs),
     /// Put drained real servers back into service
-    #[command(after_help = "Example: tcpcheck resume 192.168.15.109 --wait 2m")]
+    #[command(after_help = "Example: tcpcheck resume 192.168.15.109")]
     Resume(ResumeArgs),
     /// Deploy: update real servers one at a time
     #[command(after_help = "\
@@ -76,8 +77,8 @@ Run this on the master. It drains a server, runs your command, and resumes the s
 healthy. The first example runs './update 192.168.15.109', and then './update 192.168.15.110'.
 
 Examples:
-  tcpcheck roll --strict 192.168.15.109 192.168.15.110 -- ./update
-  tcpcheck roll --strict -I HOST 192.168.15.109 192.168.15.110 -- ssh HOST ./update")]
+  tcpcheck roll 192.168.15.109 192.168.15.110 -- ./update
+  tcpcheck roll -I HOST 192.168.15.109 192.168.15.110 -- ssh HOST ./update")]
     Roll(RollArgs),
     /// Run a real server's health checks once, and show each step
     #[command(after_help = "Example: tcpcheck explain 192.168.15.109:443")]

@@ -17,7 +17,7 @@ use nix::unistd::Pid;
 use crate::commands::status::{plain, terminal};
 
 /// The option that selects the daemon's control socket.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct SocketArgs {
     /// Control socket of the daemon, if it was started with --socket
     #[arg(long, value_name = "PATH", display_order = 100, hide_short_help = true)]

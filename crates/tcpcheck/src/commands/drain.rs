@@ -1,29 +1,31 @@
-//! `tcpcheck drain` and `tcpcheck resume`.
+//! `tcpcheck drain`, and `tcpcheck resume`, which undoes it.
+
+pub(crate) mod resume;
 
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
 use clap::Args;
 use lvs_core::draining::RemainingConnections;
-use lvs_core::runtime::cli::Wait;
-use lvs_core::sys::clock;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::options_file::is_reset_after_running;
-use lvs_protocol::tcpcheck::{Client, DrainMode, Drained, Request, RequestError};
+use lvs_protocol::tcpcheck::{Client, DrainMode, Guard, Request};
 
 use super::attendance::{is_in_roll, joins_roll};
 use super::client::{print_response, warn};
-use super::other_addresses::warn_of_other_addresses;
+use super::drain_wait::Awaited;
+use super::other_addresses::Machines;
 use super::other_directors::{
-    find_missing_vip, report_confirmations, require_confirmations, warn_of_different_drains,
-    warn_of_unshared_drain,
+    find_missing_vip, report_confirmations, require_confirmations, warn_of_unshared_drain,
 };
-use super::servers::{MAX_SERVERS_PER_REQUEST, ServersArgs, entries, wait_for_all};
+use super::servers::{ServersArgs, entries};
 use super::{confirmation, drain_wait, evacuate};
+
+/// How long an evacuation waits without `--wait`.
+const EVACUATION_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The arguments of `tcpcheck drain`.
 #[derive(Debug, Args)]
@@ -31,82 +33,48 @@ pub(crate) struct DrainArgs {
     /// The real servers to drain
     #[command(flatten)]
     pub change: ServersArgs,
-    /// Recommended: also move sticky clients and proxies, so that the servers can be switched off; needs --wait,
-    /// and implies --require-quorum
-    #[arg(long, requires = "wait", conflicts_with_all = ["now", "skip_inactive"])]
+    /// Recommended: also move sticky clients and proxies, and wait until the servers can be switched off
+    #[arg(long, conflicts_with_all = ["now", "skip_inactive", "skip_persistent", "force"])]
     pub evacuate: bool,
-    /// Wait until no connections remain; exit with status 1 after this time (30s, 10m)
+    /// Wait until no connections or sticky clients remain; exit with status 1 after this time [default with --evacuate: 10m]
     #[arg(long, visible_alias = "timeout", value_name = "TIME", value_parser = parse_duration)]
     pub wait: Option<Duration>,
-    /// With --wait, do not wait for inactive connections (closing TCP connections and all UDP flows)
+    /// With --wait, wait only for open connections: not for closing ones, UDP flows or sticky clients
     #[arg(long, requires = "wait")]
     pub skip_inactive: bool,
+    /// With --wait, do not wait for sticky clients, who can still return
+    #[arg(long, requires = "wait")]
+    pub skip_persistent: bool,
     /// Remove the servers from the table at once: their connections end and persistent clients move
     #[arg(long, conflicts_with = "wait")]
     pub now: bool,
-    /// Change nothing and fail if a service would be left without its quorum or without a real server
+    /// Drain the servers even if a service is left without its quorum or without a real server
     #[arg(long)]
+    pub force: bool,
+    /// Refuse to drain even a service's only server
+    #[arg(long, hide_short_help = true)]
     pub require_quorum: bool,
 }
 
-/// The arguments of `tcpcheck resume`.
-#[derive(Debug, Args)]
-pub(crate) struct ResumeArgs {
-    /// The real servers to resume
-    #[command(flatten)]
-    pub change: ServersArgs,
-    /// Resume only after a new health check has passed, and wait until the servers get clients; exit with status 1 after this time
-    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
-    pub wait: Option<Duration>,
-}
-
-/// Runs `tcpcheck resume`.
-///
-/// # Errors
-/// Fails if the daemon does not respond or does not know a server, or if a server is not in service after the wait.
-pub(crate) fn resume(ResumeArgs { change: args, wait }: &ResumeArgs) -> anyhow::Result<u8> {
-    let daemon = args.daemon.client()?;
-    let Some(timeout) = *wait else { return resume_now(&daemon, args).map(|()| 0) };
-    let (wait, started) = (Wait::start(timeout)?, clock::now());
-    // A server that is being restarted may still count as up, so it stays drained until it has passed again.
-    let checked = |server| Request::Checked(server, clock::now().since(started));
-    wait_for_all(&daemon, &args.servers, &wait, checked).context("nothing is resumed")?;
-    resume_now(&daemon, args)?;
-    wait_for_all(&daemon, &args.servers, &wait, Request::Serving).context("resumed, but not in service")?;
-    Ok(0)
-}
-
-fn resume_now(daemon: &Client, args: &ServersArgs) -> anyhow::Result<()> {
-    change(args, Request::Resume)?;
-    if report_confirmations(daemon, &args.servers).is_none() {
-        warn_of_different_drains();
-    }
-    Ok(())
-}
-
-/// Drains or resumes the servers, in one request if they fit.
-fn change(args: &ServersArgs, request: impl Fn(Vec<Drained>) -> Request) -> anyhow::Result<()> {
-    let (daemon, for_all) = (args.daemon.client()?, request(args.servers.clone()));
-    confirmation::discover(&daemon)?;
-
-    if args.servers.len() <= MAX_SERVERS_PER_REQUEST {
-        print_response(&daemon.send(&for_all)?);
-        return Ok(());
-    }
-
-    let is_guarded = matches!(
-        for_all,
-        Request::Drain { require_quorum: true, .. } | Request::JoinRoll { require_quorum: true, .. }
-    );
-    ensure!(!is_guarded, "--require-quorum takes at most {MAX_SERVERS_PER_REQUEST} addresses at a time");
-    for server in &args.servers {
-        if daemon.entries(*server).is_ok_and(|entries| entries.is_empty()) {
-            bail!(RequestError::UnknownServer(*server));
+impl DrainArgs {
+    fn guard(&self) -> Guard {
+        match (self.force, self.require_quorum) {
+            (true, _) => Guard::Off,
+            (false, true) => Guard::All,
+            (false, false) => Guard::Redundant,
         }
     }
-    for server in &args.servers {
-        print_response(&daemon.send(&request(vec![*server]))?);
+
+    fn awaited(&self) -> Awaited {
+        let persistent = !self.skip_inactive && !self.skip_persistent && can_sticky_clients_return();
+        Awaited { inactive: !self.skip_inactive, persistent }
     }
+}
+
+/// Drains or resumes the servers.
+fn change(daemon: &Client, request: &Request) -> anyhow::Result<()> {
+    confirmation::discover(daemon)?;
+    print_response(&daemon.send(request)?);
     Ok(())
 }
 
@@ -118,40 +86,47 @@ fn count_connections(args: &ServersArgs) -> anyhow::Result<RemainingConnections>
     drain_wait::remaining(&entries(args)?)
 }
 
+/// Returns true if persistence keeps leading clients to a server with weight 0. For a roll, the daemon moves them.
+fn can_sticky_clients_return() -> bool {
+    !is_in_roll() && IpvsSysctl::ExpireQuiescentTemplate.admin_value() == Some(0)
+}
+
 /// Warns about the clients that weight 0 does not keep away.
 fn warn_of_returning_clients(left: RemainingConnections) {
-    if is_in_roll() {
-        return;
-    }
-
-    let stays_off = |sysctl: IpvsSysctl| sysctl.admin_value() == Some(0);
-    let clients = if left.persistent > 0 && stays_off(IpvsSysctl::ExpireQuiescentTemplate) {
+    let can_reuse_ports = || {
+        !is_in_roll() && IpvsSysctl::ExpireNodestConn.admin_value() == Some(0) && !is_reset_after_running()
+    };
+    let clients = if left.persistent > 0 && can_sticky_clients_return() {
         "sticky clients"
-    } else if left.inactive > 0 && stays_off(IpvsSysctl::ExpireNodestConn) && !is_reset_after_running() {
+    } else if left.inactive > 0 && can_reuse_ports() {
         "clients that reuse a port"
     } else {
         return;
     };
-    warn(&format!("{clients} can still reach a drained server; to move them, use --evacuate --wait 10m"));
+    warn(&format!("{clients} can still reach a drained server; to move them, use --evacuate"));
 }
 
-/// Runs `tcpcheck drain`. With `--wait`, it waits until the servers have no connections.
+/// Runs `tcpcheck drain`. With `--wait`, it waits until the servers have no clients.
 ///
 /// # Errors
-/// Fails if the daemon does not respond or does not know a server. A wait also fails if connections remain, or if
-/// another director has not confirmed a shared drain.
+/// Fails if the daemon does not respond or does not know a server, or if a service needs the servers. A wait also fails if
+/// clients remain, or if another director has not confirmed a shared drain.
 pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
-    if let (true, Some(timeout)) = (args.evacuate, args.wait) {
-        return evacuate::run(&args.change, timeout).map(|()| 0);
+    let daemon = args.change.daemon.client()?;
+    let (named, machines) = (&args.change.servers, Machines::read(&daemon)?);
+    let all = args.change.with(machines.include_twins(&daemon, named, |_| true))?;
+    machines.warn_of_other_addresses(&all.servers);
+    if args.evacuate {
+        return evacuate::run(&all, args.wait.unwrap_or(EVACUATION_TIMEOUT)).map(|()| 0);
     }
 
-    let (daemon, servers) = (args.change.daemon.client()?, &args.change.servers);
-    let require_quorum = args.require_quorum;
-    change(&args.change, |servers| match (args.now, joins_roll(&servers)) {
-        (true, _) => Request::Drain { servers, mode: DrainMode::Now, require_quorum },
-        (false, false) => Request::Drain { servers, mode: DrainMode::Graceful, require_quorum },
-        (false, true) => Request::JoinRoll { servers, require_quorum },
-    })?;
+    let (servers, guard) = (&all.servers, args.guard());
+    let request = match (args.now, joins_roll(servers)) {
+        (true, _) => Request::Drain { servers: servers.clone(), mode: DrainMode::Now, guard },
+        (false, false) => Request::Drain { servers: servers.clone(), mode: DrainMode::Graceful, guard },
+        (false, true) => Request::JoinRoll { servers: servers.clone(), guard },
+    };
+    change(&daemon, &request)?;
     let spread = report_confirmations(&daemon, servers);
     if spread.is_none() {
         warn_of_unshared_drain(&daemon, servers);
@@ -160,9 +135,8 @@ pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
             "this host does not have the VIP {vip}, so its wait may miss connections; wait on the master"
         ));
     }
-    warn_of_other_addresses(&args.change);
     // Without a wait, the drain succeeds even if this user cannot read the table.
-    let at_start = count_connections(&args.change).unwrap_or_default();
+    let at_start = count_connections(&all).unwrap_or_default();
     let Some(timeout) = args.wait else {
         warn_of_returning_clients(at_start);
         return Ok(0);
@@ -170,7 +144,7 @@ pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
 
     // Sticky clients can keep the wait from ending, whereas closed connections matter only if they outlast it.
     warn_of_returning_clients(RemainingConnections { inactive: 0, ..at_start });
-    let left = drain_wait::wait(&daemon, servers, &entries(&args.change)?, timeout, args.skip_inactive)?;
+    let left = drain_wait::wait(&daemon, servers, &entries(&all)?, timeout, args.awaited())?;
     // The command may have been repeated on that director meanwhile.
     if spread.is_some_and(|spread| spread.has_unconfirmed_director()) {
         require_confirmations(&confirmation::read(&daemon, servers)?.unwrap_or_default(), servers)?;

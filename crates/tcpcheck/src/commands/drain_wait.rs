@@ -26,15 +26,22 @@ const LINE_INTERVAL: Duration = Duration::from_secs(30);
 /// A set of IPVS table entries, each identified by service and real server.
 pub(crate) type TableEntries = BTreeSet<(ServiceKey, Endpoint)>;
 
-/// Waits until these table entries have no connections, or with `skip_inactive` no open ones. Returns what remains.
+/// What a drain waits for, apart from open connections.
+#[derive(Clone, Copy)]
+pub(super) struct Awaited {
+    pub inactive: bool,
+    pub persistent: bool,
+}
+
+/// Waits until these table entries have no open connections, and none of those that are `awaited`. Returns what remains.
 ///
 /// Fails if the table cannot be read, or if the timeout expires, a signal arrives or a server is resumed first.
-pub(crate) fn wait(
+pub(super) fn wait(
     daemon: &Daemon,
     drained: &[Drained],
     entries: &TableEntries,
     timeout: Duration,
-    skip_inactive: bool,
+    awaited: Awaited,
 ) -> anyhow::Result<RemainingConnections> {
     let mut wait = DrainWait::start(drained, timeout)?;
     loop {
@@ -43,7 +50,9 @@ pub(crate) fn wait(
         if let Ok(status) = daemon.status() {
             check_still_drained(&status, drained)?;
         }
-        if remaining.active == 0 && (skip_inactive || remaining.inactive == 0) {
+        let may_return =
+            (awaited.inactive && remaining.inactive > 0) || (awaited.persistent && remaining.persistent > 0);
+        if remaining.active == 0 && !may_return {
             return Ok(remaining);
         }
 

@@ -2,27 +2,43 @@
 
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{Context, bail, ensure};
 use clap::Args;
 use lvs_core::runtime::cli::{Wait, dynamic_candidates};
+use lvs_core::sys::clock;
 use lvs_protocol::tcpcheck::{Client, Drained, Request, SilentVip};
 
 use super::client::{SocketArgs, real_servers};
 use super::drain_wait;
 
-/// This many IPv6 addresses with ports fit into a request of 4096 bytes.
-pub(super) const MAX_SERVERS_PER_REQUEST: usize = 80;
+/// This many IPv6 addresses with ports fit into one request, which takes effect completely or not at all.
+const MAX_SERVERS: usize = 1000;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// Most attempts of a check take about this long.
+const FIRST_PAUSE: Duration = Duration::from_millis(2);
 
 /// The real servers that `tcpcheck drain` or `tcpcheck resume` acts on.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct ServersArgs {
-    /// Real servers; an address without a port selects all of its ports
+    /// Real servers; an address without a port selects all ports of that host, for both IPv4 and IPv6
     #[arg(required = true, value_name = "ADDRESS[:PORT]", add = dynamic_candidates(real_servers))]
     pub servers: Vec<Drained>,
     /// The daemon to send the command to
     #[command(flatten)]
     pub daemon: SocketArgs,
+}
+
+impl ServersArgs {
+    /// Returns the same arguments with these servers added. Fails if there are too many for one request.
+    pub(super) fn with(&self, more: Vec<Drained>) -> anyhow::Result<Self> {
+        let mut all = self.clone();
+        all.servers.extend(more);
+        ensure!(
+            all.servers.len() <= MAX_SERVERS,
+            "one command takes at most {MAX_SERVERS} addresses; split the list"
+        );
+        Ok(all)
+    }
 }
 
 /// Repeats a [readiness](crate::control::readiness) request until all servers are ready in the same round.
@@ -44,6 +60,19 @@ pub(crate) fn wait_for_all(
         }
         return Ok(());
     }
+}
+
+/// Runs each check of the drained servers now, and waits for that attempt. A server that fails it is down afterwards.
+pub(super) fn recheck(daemon: &Client, servers: &[Drained], wait: &Wait) -> anyhow::Result<()> {
+    let started = clock::now();
+    for servers in servers.chunks(MAX_SERVERS) {
+        let (request, mut pause) = (Request::Recheck(servers.to_vec(), started), FIRST_PAUSE);
+        while let Some(pending) = Some(daemon.send(&request)?).filter(|check| !check.is_empty()) {
+            wait.pause(pause).with_context(|| format!("{pending} has not finished"))?;
+            pause = POLL_INTERVAL.min(pause * 2);
+        }
+    }
+    Ok(())
 }
 
 /// Returns a line to append to an error if the server may lack a VIP, and otherwise an empty string.

@@ -1,9 +1,12 @@
 //! The `drain` and `resume` requests of the control socket.
 
+use std::collections::BTreeSet;
+
 use lvs_core::conf::model::VirtualServer;
 use lvs_core::text::pluralize;
-use lvs_protocol::tcpcheck::{DrainMode, Drained, Request, RequestError, WARNING_PREFIX};
+use lvs_protocol::tcpcheck::{DrainMode, Drained, Guard, Request, RequestError, WARNING_PREFIX};
 
+use crate::config::build_checks::servers;
 use crate::config::service_names::name;
 use crate::config::zero_weight::has_fallback;
 use crate::control::spare_capacity::{can_spare_kept_servers, takes_needed_capacity};
@@ -38,14 +41,11 @@ impl DrainRequest {
 
         let (finish, leave) = (DrainList::finish_evacuation, DrainList::leave_marks);
         match request {
-            Request::Drain { servers, mode, require_quorum } => {
-                Self::new(monitor, servers, Some(mode), require_quorum)
-            }
-            Request::Resume(servers) => Self::new(monitor, servers, None, false),
+            Request::Drain { servers, mode, guard } => Self::guarded(monitor, servers, mode, guard),
+            Request::Resume(servers) => Self::new(monitor, servers, None),
             Request::RollDrain(server) => Self::for_roll(monitor, server),
-            Request::JoinRoll { servers, require_quorum } => {
-                Self::new(monitor, servers, Some(DrainMode::Graceful), require_quorum)
-                    .map(Self::owned_by_roll)
+            Request::JoinRoll { servers, guard } => {
+                Self::guarded(monitor, servers, DrainMode::Graceful, guard).map(Self::owned_by_roll)
             }
             Request::BeginEvacuation(servers) => Self::begin_evacuation(monitor, servers),
             Request::FinishEvacuation(servers) => Self::finish_evacuation(monitor, servers, finish, Replace),
@@ -57,12 +57,7 @@ impl DrainRequest {
     }
 
     /// Validates a request to drain `servers`, or to resume them if `mode` is `None`.
-    pub(crate) fn new(
-        monitor: &Monitor,
-        servers: Vec<Drained>,
-        mode: Option<DrainMode>,
-        require_quorum: bool,
-    ) -> Result<Self, RequestError> {
+    fn new(monitor: &Monitor, servers: Vec<Drained>, mode: Option<DrainMode>) -> Result<Self, RequestError> {
         let (mut drains, mut not_drained) = (monitor.drains().clone(), Vec::new());
         for &server in &servers {
             // A drain outlasts the deletion of its server, and must still be able to end.
@@ -81,28 +76,47 @@ impl DrainRequest {
                 return Err(RequestError::HostIsDrained(server));
             }
         }
-        if require_quorum {
-            let mut services = servers.iter().flat_map(|server| monitor.services.with_server(*server));
-            if let Some(index) = services.find(|index| takes_needed_capacity(monitor, *index, &drains)) {
-                return Err(RequestError::NoQuorum(name(&monitor.config().virtual_servers[index])));
-            }
-        }
         let shared_effect = if mode.is_some() { SharedEffect::Repeat } else { SharedEffect::Replace };
         Ok(Self { servers, drains, shared_effect, mode, not_drained })
     }
 
-    /// Validates the drain of a roll. It requires the quorum, except for a server that `--fail-open` keeps beside others.
-    pub(crate) fn for_roll(monitor: &Monitor, server: Drained) -> Result<Self, RequestError> {
-        let request = Self::new(monitor, vec![server], Some(DrainMode::Graceful), false)?;
-        for index in monitor.services.with_server(server) {
-            let drains = &request.drains;
-            if takes_needed_capacity(monitor, index, drains)
-                && !can_spare_kept_servers(monitor, index, drains)
-            {
-                return Err(RequestError::NoQuorum(name(&monitor.config().virtual_servers[index])));
+    /// Validates a drain. By default, a server that `--fail-open` keeps may leave while others have its clients.
+    fn guarded(
+        monitor: &Monitor,
+        servers: Vec<Drained>,
+        mode: DrainMode,
+        guard: Guard,
+    ) -> Result<Self, RequestError> {
+        let request = Self::new(monitor, servers, Some(mode))?;
+        let is_exempt = |index: usize| match guard {
+            Guard::Redundant => {
+                monitor.config().virtual_servers[index].real_servers.len() == 1
+                    || can_spare_kept_servers(monitor, index, &request.drains)
             }
-        }
+            Guard::All => false,
+            Guard::Off => true,
+        };
+        request.require_quorum(monitor, is_exempt).map_err(RequestError::Guarded)?;
+        Ok(request)
+    }
+
+    /// Validates the drain of a roll. It requires the quorum, except for a server that `--fail-open` keeps beside others.
+    fn for_roll(monitor: &Monitor, server: Drained) -> Result<Self, RequestError> {
+        let request = Self::new(monitor, vec![server], Some(DrainMode::Graceful))?;
+        let is_exempt = |index| can_spare_kept_servers(monitor, index, &request.drains);
+        request.require_quorum(monitor, is_exempt).map_err(RequestError::NoQuorum)?;
         Ok(request.owned_by_roll())
+    }
+
+    /// Fails with the name of a service that needs the servers, unless it is exempt.
+    fn require_quorum(&self, monitor: &Monitor, is_exempt: impl Fn(usize) -> bool) -> Result<(), String> {
+        let services: BTreeSet<_> =
+            self.servers.iter().flat_map(|server| monitor.services.with_server(*server)).collect();
+        let needs_them = |index: &usize| takes_needed_capacity(monitor, *index, &self.drains);
+        match services.into_iter().filter(|index| !is_exempt(*index)).find(needs_them) {
+            Some(index) => Err(name(&monitor.config().virtual_servers[index])),
+            None => Ok(()),
+        }
     }
 
     /// Makes this drain a roll's, so that it moves sticky clients, also after the roll has failed.
@@ -119,7 +133,9 @@ impl DrainRequest {
         for &server in &servers {
             drains.begin_evacuation(server);
         }
-        Ok(Self { drains, ..Self::new(monitor, servers, Some(DrainMode::Graceful), true)? })
+        let request = Self::new(monitor, servers, Some(DrainMode::Graceful))?;
+        request.require_quorum(monitor, |_| false).map_err(RequestError::NoQuorum)?;
+        Ok(Self { drains, ..request })
     }
 
     /// Validates one of the last steps of an evacuation. The servers must still be drained.
@@ -153,7 +169,9 @@ impl DrainRequest {
         }
 
         let services = pluralize(monitor.services.with_server(server).count(), "service");
-        let Some(mode) = self.mode else { return format!("{server} resumed in {services}\n") };
+        let Some(mode) = self.mode else {
+            return format!("{server} resumed in {services}\n{}", down_warning(monitor, server));
+        };
         let mut text = match mode {
             DrainMode::Graceful => format!("{server} drained in {services}; its connections go on\n"),
             DrainMode::Now => format!(
@@ -174,6 +192,17 @@ impl DrainRequest {
             );
         }
         text
+    }
+}
+
+/// Returns a line if a resumed server gets no clients yet, and otherwise an empty string.
+fn down_warning(monitor: &Monitor, selected: Drained) -> String {
+    let mut own = servers(monitor.config()).filter(|(.., server)| selected.selects(*server.endpoint));
+    match own.find(|(id, ..)| !monitor.server(*id).counts_as_up() && !monitor.checks.is_suspended(id.vs)) {
+        Some((.., server)) => {
+            format!("{WARNING_PREFIX}{} is down, and gets clients once its checks pass\n", *server.endpoint)
+        }
+        None => String::new(),
     }
 }
 

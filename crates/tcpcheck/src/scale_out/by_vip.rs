@@ -72,6 +72,11 @@ impl LocalVips {
         self.held.contains(&vip) || self.own.contains(&vip) && self.own.is_disjoint(real_servers)
     }
 
+    /// Returns all addresses of this node.
+    pub(crate) fn addresses(&self) -> &BTreeSet<IpAddr> {
+        &self.own
+    }
+
     fn has(&self, vip: &Endpoint) -> bool {
         self.held.contains(&vip.addr)
     }

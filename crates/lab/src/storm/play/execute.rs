@@ -91,7 +91,10 @@ impl Cluster {
             Action::Drain(d, server, _) | Action::Undrain(d, server) | Action::Weight(d, server, _) => {
                 exists(d) && settings.servers().contains(server)
             }
-            Action::Evacuate(server) => settings.shares_drains() && settings.servers().contains(server),
+            // The command would include the IPv6 address, whose drains the judge does not follow.
+            Action::Evacuate(server) => {
+                settings.shares_drains() && settings.servers().contains(server) && !settings.is_on("ipv6")
+            }
             Action::Service(server, _) => settings.servers().contains(server),
             Action::Cable(node, _) | Action::Shell(node, _) => self.hosts.contains_key(node),
             Action::Cut(from, to) | Action::Join(from, to) => from.iter().chain(to).all(exists),
@@ -207,8 +210,8 @@ impl Cluster {
     fn set_drained(&mut self, director: Director, server: Server, mode: Option<DrainMode>) {
         let address = self.expected.settings.host_of(server).address(Family::Inet);
         let (command, argument) = match mode {
-            Some(DrainMode::Graceful) => ("drain", address.to_string()),
-            Some(DrainMode::Now) => ("drain", format!("{address} now")),
+            Some(DrainMode::Graceful) => ("drain", format!("{address} force")),
+            Some(DrainMode::Now) => ("drain", format!("{address} now force")),
             None => ("resume", address.to_string()),
         };
         if mode.is_none() {

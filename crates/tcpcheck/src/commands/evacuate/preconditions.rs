@@ -15,7 +15,9 @@ use crate::scale_out::by_vip::LocalVips;
 /// Why the servers must not be evacuated now.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Refusal {
-    #[error("{1} lacks its quorum without {0}; see 'tcpcheck status'")]
+    #[error(
+        "{1} lacks its quorum without {0}; see 'tcpcheck status', or drain with --force instead of --evacuate"
+    )]
     Needed(Endpoint, String),
     #[error(
         "this host has no VIP and reaches no other director, so it can neither see nor move the clients; evacuate on the master"

@@ -29,9 +29,8 @@ use crate::commands::confirmation;
 use crate::commands::drain_wait::{
     DrainWait, TableEntries, check_still_drained, read_entries, stays_drained,
 };
-use crate::commands::other_addresses::warn_of_other_addresses;
 use crate::commands::other_directors::{require_confirmations, warn_of_unshared_drain};
-use crate::commands::servers::{MAX_SERVERS_PER_REQUEST, ServersArgs, entries};
+use crate::commands::servers::{ServersArgs, entries};
 use crate::drain::evacuation::{Visibility, is_mark, is_udp, must_leave};
 use crate::scale_out::by_vip::LocalVips;
 
@@ -40,10 +39,6 @@ use crate::scale_out::by_vip::LocalVips;
 /// # Errors
 /// Fails if the evacuation is refused, which changes nothing, or if its wait fails, which leaves a plain drain.
 pub(crate) fn run(args: &ServersArgs, timeout: Duration) -> Result<()> {
-    ensure!(
-        args.servers.len() <= MAX_SERVERS_PER_REQUEST,
-        "--evacuate takes at most {MAX_SERVERS_PER_REQUEST} addresses at a time"
-    );
     let mut evacuation = Evacuation::read(args)?;
     if evacuation.has_leader {
         let visibility = |cluster: &Confirmations| evacuation.visibility_in(cluster);
@@ -61,7 +56,6 @@ pub(crate) fn run(args: &ServersArgs, timeout: Duration) -> Result<()> {
     if !evacuation.is_shared {
         warn_of_unshared_drain(&evacuation.daemon, &args.servers);
     }
-    warn_of_other_addresses(args);
 
     let last = evacuation.run(timeout)?;
     if last.left.active > 0 && evacuation.visibility.get() == Visibility::All {

@@ -9,7 +9,7 @@ use crate::scale_out::by_vip::LocalVips;
 pub(super) enum Refusal {
     #[error("{0} is listed twice")]
     Repeated(Drained),
-    #[error("{0}: someone else has drained it; omit it, or run 'tcpcheck resume {0} --wait 2m' first")]
+    #[error("{0}: someone else has drained it; omit it, or run 'tcpcheck resume {0}' first")]
     Drained(Drained),
     #[error("{0} has weight 0 in {1}; omit it, or give it a weight")]
     NoWeight(Drained, String),

@@ -4,9 +4,10 @@ use anyhow::{Result, bail, ensure};
 use lvs_core::time::Time;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::shared_drains::FromVrrpd;
-use lvs_protocol::tcpcheck::{Drained, RequestError, WARNING_PREFIX};
+use lvs_protocol::tcpcheck::{Drained, RequestError, RollState, WARNING_PREFIX};
 
 use crate::control::drain_request::DrainRequest;
+use crate::control::roll_state::roll_state;
 use crate::daemon::Daemon;
 use crate::daemon::drains::sharing::Sharing;
 use crate::daemon::scale_out::announcement::Announcement;
@@ -105,14 +106,33 @@ impl Daemon {
     }
 
     fn adopt_drains(&mut self, drains: DrainList, changed: &[Drained], now: Time) {
+        // The other director may have seen a resumed server pass, and drain the next one long before the next check here.
+        // Or it has seen the server fail, and then this director must not give it clients during the retries.
+        let resumed: Vec<_> = changed.iter().copied().filter(|server| !drains.covers(*server)).collect();
+        self.recheck(&resumed, now, now);
+
         // Unlike a command, this must take effect even if the state file cannot be written.
         self.apply_drains(drains, changed, now);
         self.save_state(now);
+    }
 
-        // The other director may have seen a resumed server pass, and drain the next one long before the next check here.
-        for check in changed.iter().flat_map(|server| self.monitor.checks_that_keep_out(*server)) {
-            self.checks.engine.schedule(check, now);
+    /// Starts the checks of drained servers that have not decided after `since`. Names one of them, or returns an empty string.
+    pub(super) fn recheck(&mut self, servers: &[Drained], since: Time, now: Time) -> String {
+        let checks = self.monitor.hasten_checks(servers, since, now);
+        for number in &checks {
+            self.checks.engine.schedule(*number, now);
         }
+        let first = checks.first().and_then(|number| self.monitor.checks.get(*number));
+        first.map(|check| check.key.task.to_string()).unwrap_or_default()
+    }
+
+    pub(super) fn describe_for_roll(&self, server: Drained) -> Result<String> {
+        let is_rolled = self.monitor.drains().of_rolls().iter().any(|one| one.address() == server.address());
+        let state = RollState {
+            is_being_rolled: is_rolled && self.rolls.is_running(),
+            ..roll_state(&self.monitor, server)?
+        };
+        Ok(serde_json::to_string(&state)?)
     }
 
     /// Begins a roll, or the evacuation of `servers`, for as long as this client stays connected.

@@ -16,7 +16,6 @@ use super::Daemon;
 use crate::compat::snmp_tables::{self, Counters};
 use crate::control::drain_request::DrainRequest;
 use crate::control::entries::format_entries;
-use crate::control::roll_state::roll_state;
 use crate::control::services_json::running_services;
 use crate::control::status_json::{mask_options, show_in_service, snapshot};
 use crate::control::{metrics, readiness};
@@ -81,9 +80,10 @@ impl Daemon {
             }
             Request::Confirmations => serde_json::to_string(&self.confirmations(now))?,
             Request::Checked(server, age) => readiness::respond(monitor, server, Some(now - age)),
+            Request::Recheck(servers, since) => self.recheck(&servers, since, now),
             Request::Serving(server) => readiness::respond(monitor, server, None),
             Request::RollState(_) if self.announcement.is_some() => bail!(RequestError::ActiveActive),
-            Request::RollState(server) => serde_json::to_string(&roll_state(monitor, server)?)?,
+            Request::RollState(server) => self.describe_for_roll(server)?,
             Request::SyncRules => {
                 self.adopt_outside_edits_now(now);
                 String::new()
@@ -94,8 +94,8 @@ impl Daemon {
             }
             Request::Typed(op) => self.handle_reported_edit(&op, now) + "\n",
             // A job that an update command has started may outlast the roll.
-            Request::JoinRoll { servers, require_quorum } if !self.rolls.is_running() => {
-                let drain = Request::Drain { servers, mode: DrainMode::Graceful, require_quorum };
+            Request::JoinRoll { servers, guard } if !self.rolls.is_running() => {
+                let drain = Request::Drain { servers, mode: DrainMode::Graceful, guard };
                 self.change_drains(line, &DrainRequest::of(monitor, drain)?, now)?
             }
             drain => self.change_drains(line, &DrainRequest::of(monitor, drain)?, now)?,

@@ -1,14 +1,16 @@
 //! Applies the drain list to the monitor. A drained server gets weight 0, or with `--now` leaves the table.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
+use crate::checks::outcome::Outcome;
 use crate::config::build_checks::{ServerId, servers};
 use crate::drain::drain_list::DrainList;
-use crate::monitor::Monitor;
 use crate::monitor::event::EventKind;
+use crate::monitor::{Monitor, MonitoredCheck};
 
 impl Monitor {
     /// The list of drained servers.
@@ -21,18 +23,31 @@ impl Monitor {
         self.drains.evacuated().iter().filter(|server| self.services.with_server(**server).next().is_some())
     }
 
-    /// Returns the numbers of the running checks that keep a server down where it is not drained.
-    pub(crate) fn checks_that_keep_out(&self, server: Drained) -> Vec<u32> {
-        let mut checks = Vec::new();
+    /// Lets the next attempt decide each running check of drained servers that has not decided after `since`. Returns their
+    /// numbers.
+    ///
+    /// A check whose attempts are inconclusive, such as a script that cannot start, would never decide, so it is left out.
+    pub(crate) fn hasten_checks(&mut self, selected: &[Drained], since: Time, now: Time) -> BTreeSet<u32> {
+        let selected: BTreeSet<_> = selected.iter().collect();
+        let mut checks = BTreeSet::new();
         for (id, _, config) in servers(&self.config) {
-            let endpoint = *config.endpoint;
-            if server.selects(endpoint) && !self.drains.contains(endpoint) && !self.checks.is_suspended(id.vs)
-            {
+            let names = [Drained::Host(config.endpoint.addr), Drained::Server(*config.endpoint)];
+            let is_selected = names.iter().any(|name| selected.contains(name));
+            if is_selected && self.server(id).health().drained && !self.checks.is_suspended(id.vs) {
                 checks.extend(self.server(id).checks());
             }
         }
 
-        checks.retain(|number| self.checks.get(*number).is_some_and(|check| !check.state.is_up()));
+        let is_undecided = |check: &MonitoredCheck| {
+            !check.state.has_decided_since(since)
+                && !matches!(check.attempts.last(), Some(Outcome::Unknown(_)))
+        };
+        checks.retain(|number| self.checks.get(*number).is_some_and(is_undecided));
+        for number in &checks {
+            if let Some(check) = self.checks.get_mut(*number) {
+                check.state.decide_at_once(now);
+            }
+        }
         checks
     }
 

@@ -53,16 +53,18 @@ impl Site {
         if !self.is_listed(server) || self.holds(&[State::Drained], server) {
             return self.skip("the server is already out");
         }
+        let mut line = format!("tcpcheck drain {}", address(server));
         if self.ledger().has_spare(&[server]) {
             self.set(&[State::Drained], server, true);
         } else if place == Place::Backup && self.master_would_decline(server) {
             let backup = self.at(place)[0];
             self.record().declined = Some((server, backup));
+            line += " --force";
         } else {
             return self.skip("no other server would serve");
         }
         self.end_manual_edit(server);
-        self.order(server, place, Command::Drain, &format!("tcpcheck drain {}", address(server))).await;
+        self.order(server, place, Command::Drain, &line).await;
     }
 
     /// Returns true if this is the last server, and only the master gets clients.
@@ -88,7 +90,7 @@ impl Site {
         self.end_manual_edit(server);
         let line = format!("tcpcheck drain {}", address(server));
         if !self.holds(&[State::Evacuated], server) {
-            self.order(server, Place::Both, Command::Drain, &line).await;
+            self.order(server, Place::Both, Command::Drain, &format!("{line} --force")).await;
         } else {
             self.order(
                 server,
@@ -182,8 +184,7 @@ impl Site {
         let rest = if end == RollEnd::Fails { "exit 1" } else { "exec sleep 6" };
         host.write(UPDATE_SCRIPT, &format!(": >{UPDATE_SCRIPT}-$1; {rest}"));
         let addresses: Vec<_> = servers.iter().map(|server| address(*server)).collect();
-        let line =
-            format!("tcpcheck roll --strict --grace 30s {} -- sh {UPDATE_SCRIPT}", addresses.join(" "));
+        let line = format!("tcpcheck roll --grace 30s {} -- sh {UPDATE_SCRIPT}", addresses.join(" "));
         let roll = self.spawn(master, &line).expect("the master is up");
         let has_updated = self.serve_updates(&host, &roll, end, &servers).await;
         let result = self.finish(master, &roll).await;
