@@ -6,6 +6,7 @@
 mod observation;
 mod preconditions;
 mod steps;
+mod twin;
 mod update_command;
 mod updated_servers;
 

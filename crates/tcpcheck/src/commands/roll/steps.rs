@@ -143,6 +143,7 @@ struct Step<'a> {
     args: &'a RollArgs,
     daemon: &'a Client,
     server: Drained,
+    twin: Option<Twin>,
     /// The servers that this roll has already updated.
     done: &'a UpdatedServers,
     /// True if an earlier roll left the server drained, so that it may be partly updated.
@@ -158,12 +159,13 @@ impl Step<'_> {
         let began = clock::now();
         self.drain()?;
 
-        let started = self.wait_for_connections(signals).and_then(|()| {
+        let started = self.drain_twin().and_then(|()| self.wait_for_connections(signals)).and_then(|()| {
             self.print(&format!("running {}", self.args.command[0]));
             update_command::start(program, &self.args.command_for(self.server), self.server)
         });
         if started.is_err() && !self.is_repeat && self.state_of_own_drain().is_ok() {
             self.daemon.send(&Request::Resume(vec![self.server]))?;
+            self.twin.iter().try_for_each(|twin| twin.resume(self.daemon))?;
             self.print("resumed without an update");
             self.wait_for_confirmations();
         }
@@ -175,8 +177,8 @@ impl Step<'_> {
         let mut excused = self.done.restarted_with(self.daemon, self.server)?;
         for earlier in &excused {
             warn(&format!(
-                "{earlier} failed a check during the update of {}; if they are one machine, see \"Servers with two \
-                 addresses\" in tcpcheck(8)",
+                "{earlier} failed a check during the update of {}; if they are one machine, let the command drain \
+                 and resume its other address",
                 self.server
             ));
         }
@@ -212,6 +214,13 @@ impl Step<'_> {
         Ok(())
     }
 
+    fn drain_twin(&self) -> Result<()> {
+        let Some(twin) = &self.twin else { return Ok(()) };
+        twin.drain(self.daemon)?;
+        self.print(&format!("drained {} too, which belongs to the same machine", twin.server));
+        Ok(())
+    }
+
     /// Warns about each director that has not adopted the server's drain or resume. Clients depend on that only after a
     /// failover, so the roll goes on.
     fn wait_for_confirmations(&self) {
@@ -226,7 +235,10 @@ impl Step<'_> {
 
     /// Waits for at most `--grace`. Fails as soon as the update would no longer be safe.
     fn wait_for_connections(&self, signals: &Wait) -> Result<()> {
-        let (entries, deadline) = (self.daemon.entries(self.server)?, clock::now() + self.args.grace);
+        let (mut entries, deadline) = (self.daemon.entries(self.server)?, clock::now() + self.args.grace);
+        if let Some(twin) = &self.twin {
+            entries.extend(self.daemon.entries(twin.server)?);
+        }
         let mut is_announced = false;
         loop {
             self.pause_while_drained(signals)?;
@@ -263,11 +275,17 @@ impl Step<'_> {
         let (wait, updated) = (Wait::start(self.args.wait)?, clock::now());
         let checked = |server| Request::Checked(server, clock::now().since(updated));
         wait_for_all(self.daemon, &[self.server], &wait, checked)?;
+        // A host that was switched off before its update has only now got a MAC address.
+        let found_late = if self.twin.is_none() { Twin::of(self.daemon, self.server)? } else { None };
+        let twin = self.twin.as_ref().or(found_late.as_ref());
+        twin.iter().try_for_each(|twin| twin.wait_for_checks(self.daemon, &wait, updated))?;
+
         let has_lost_vip = check_vips(self.server, &self.state_of_own_drain()?, &LocalVips::read()?).is_err();
         if has_lost_vip && !self.is_shared {
             warn("the VIP moved during the update, to a director where the roll has drained nothing");
         }
         self.daemon.send(&Request::Resume(vec![self.server]))?;
+        twin.iter().try_for_each(|twin| twin.resume(self.daemon))?;
         wait_for_all(self.daemon, &[self.server], &wait, Request::Serving)?;
         self.wait_for_confirmations();
         self.print("back in service");
@@ -310,6 +328,7 @@ impl Step<'_> {
         }
         self.daemon.send(&Request::RollDrain(self.server)).context(failure.clone())?;
         self.print("drained again");
+        self.drain_twin().context(failure.clone())?;
         self.wait_for_confirmations();
         bail!(failure)
     }
