@@ -43,7 +43,7 @@ turn_settings_on() {
 
 for server in "$@"; do
   if "$evacuate"; then
-    tcpcheck drain "$server" --evacuate --wait 10m
+    tcpcheck drain "$server" --evacuate
   else
     turn_settings_on
     tcpcheck drain "$server" --require-quorum --wait 10m --skip-inactive
