@@ -31,7 +31,7 @@ fn real_server_state_matches_manual_setup() {
         (before, after, host)
     };
     let (_, by_hand, _) = state(MANUAL_SETUP);
-    let (before, ours, host) = state("rs-prep up --config /etc/keepalived.conf");
+    let (before, ours, host) = state("rs-prep up --config /etc/keepalived.conf --scope global");
     assert_eq!(ours.0, by_hand.0);
     assert_eq!(ours.1, by_hand.1);
     // Also compare with literal output, in case both setups are wrong in the same way.

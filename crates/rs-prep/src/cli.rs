@@ -34,9 +34,9 @@ const UNUSED_OPTIONS: [(&str, &[&str]); 4] = [
 ];
 const EXAMPLES: &str = "\
 Examples:
-  rs-prep up 192.168.15.111 --scope host --persist    # accept the VIP
-  rs-prep check                                       # verify this real server
-  rs-prep probe 192.168.15.111 --port 443             # test from a director";
+  rs-prep up 192.168.15.111                  # accept the VIP
+  rs-prep check                              # verify this real server
+  rs-prep probe 192.168.15.111 --port 443    # test from a director";
 
 /// Configure and check an LVS real server (backend): put the virtual IP on lo and hide it from ARP
 #[derive(Debug, Parser)]
@@ -62,17 +62,19 @@ pub(crate) enum Command {
     /// Accept traffic for VIPs on this host, without answering ARP for them
     #[command(after_help = "\
 This changes the ARP settings first, and then adds the address and the host route.
+Where systemd runs, the VIP also returns at every boot.
 
 Examples:
-  rs-prep up 192.168.15.111 --scope host --persist
-  rs-prep up 192.168.15.111 --scope host -n")]
+  rs-prep up 192.168.15.111
+  rs-prep up 192.168.15.111 -n")]
     Up(up::Args),
     /// Remove VIPs from this host
     #[command(after_help = "\
 The original settings are restored after the last VIP.
+What up has written to the boot files is removed too.
 
 Examples:
-  rs-prep down 192.168.15.111 --persist
+  rs-prep down 192.168.15.111
   rs-prep down --all")]
     Down(down::Args),
     /// Check this real server, and show how to fix each error
@@ -162,8 +164,7 @@ fn guessed_subcommand(args: &[OsString]) -> Option<String> {
         "status" | "show" | "list" => "to see the VIPs and their state, run: rs-prep check".to_owned(),
         other => {
             let vip = vip::parse(other).ok()?;
-            let scope = if vip.is_ipv4() { " --scope host" } else { "" };
-            format!("to add this VIP, run: rs-prep up {vip}{scope} --persist")
+            format!("to add this VIP, run: rs-prep up {vip}")
         }
     };
     Some(format!("'{word}' is not a subcommand; {advice}"))

@@ -5,6 +5,7 @@ mod errors;
 mod interruption;
 mod network_manager;
 mod persist;
+mod persist_default;
 mod persist_option;
 mod up_down;
 
@@ -34,7 +35,7 @@ fn has_host_scope(host: &Host, vip: &str) -> bool {
 
 /// Removes the VIPs, and runs the commands of the persisted unit.
 fn reboot(host: &Host) {
-    host.ok("rs-prep down --all");
+    host.ok("rs-prep down --all --runtime");
     for line in host.read("/etc/systemd/system/rs-prep.service").lines() {
         if let Some(command) = line.strip_prefix("ExecStart=") {
             host.ok(command);

@@ -33,7 +33,7 @@ fn vips_are_added_and_retired_one_by_one() {
     assert_eq!(again, format!("{VIP}: was ready\n{VIP}: was persisted in {UNIT}\n"));
     assert_eq!(everything(&host), first);
 
-    host.ok("rs-prep up 192.168.15.112 2001:db8::111 --persist");
+    host.ok("rs-prep up 192.168.15.112 2001:db8::111 --scope global --persist");
     reboot(&host);
     assert!(has_host_scope(&host, VIP) && !has_host_scope(&host, SECOND) && state(&host).contains(SECOND));
 
@@ -110,5 +110,8 @@ fn down_without_the_option_names_it() {
     assert!(down.stderr.trim_end().ends_with(command), "{down}");
     host.ok(command);
     let unit = host.read(UNIT);
-    assert!(unit.contains("--state-dir /run/other up 192.168.15.112\n") && !unit.contains(VIP), "{unit}");
+    assert!(
+        unit.contains("--state-dir /run/other up --scope host 192.168.15.112\n") && !unit.contains(VIP),
+        "{unit}"
+    );
 }

@@ -16,7 +16,7 @@ fn up_matches_manual_setup() {
     ] {
         manual.ok(line);
     }
-    ours.ok("rs-prep up 192.168.15.111");
+    ours.ok("rs-prep up 192.168.15.111 --scope global");
     let lo = ours.ok("ip a show dev lo");
     assert!(lo.contains("\n    inet 192.168.15.111/32 brd 192.168.15.111 scope global lo:0\n"), "{lo}");
     assert_eq!(lo, manual.ok("ip a show dev lo"));

@@ -111,7 +111,7 @@ fn advice_repairs_the_server() {
             panic!("{found:?}")
         };
         // These hosts have no init system.
-        server.ok(finding.advice[0].split_once(": ").unwrap().1.trim_end_matches(" --persist"));
+        server.ok(finding.advice[0].split_once(": ").unwrap().1);
         assert_kinds(&site.master, &[(path, "serves")]);
     }
 }

@@ -46,7 +46,7 @@ fn networkd_reproduces_up() {
         lines
     };
     let vips = "192.168.15.111 192.168.15.112 2001:db8::111";
-    host.ok(&format!("rs-prep up {vips}"));
+    host.ok(&format!("rs-prep up {vips} --scope global"));
     let after_up = on_lo();
     host.ok("rs-prep persist --format networkd --write");
     host.ok("rs-prep down --all");

@@ -54,8 +54,6 @@ fn persist_without_a_format_lists_the_formats() {
 fn guessed_subcommands_name_the_right_one() {
     let message = |line: &str| guessed_subcommand(&Vec::from_iter(line.split(' ').map(OsString::from)));
     assert!(message("rs-prep status").unwrap().ends_with("rs-prep check"));
-    assert!(
-        message("rs-prep -q 192.0.2.1/32").unwrap().ends_with("rs-prep up 192.0.2.1 --scope host --persist")
-    );
+    assert!(message("rs-prep -q 192.0.2.1/32").unwrap().ends_with("rs-prep up 192.0.2.1"));
     assert_eq!(message("rs-prep chekc"), None);
 }

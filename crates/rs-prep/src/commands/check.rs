@@ -186,7 +186,8 @@ fn fix(dir: &Path, kernel: &mut Kernel, args: &Args, expected: &Expected) -> Res
     let expected = refresh_desired_state(dir, args, expected, &host)?;
     let observed = observe::observe(kernel, &host, &expected);
     let found = checks::run_all(&host, &expected, &observed);
-    let FixPlan { steps, vips } = fix::plan(&host, &expected.vips, &found, persisted::host_scoped());
+    let FixPlan { steps, vips } =
+        fix::plan(&host, &expected.vips, &found, persisted::host_scoped(&expected.vips));
     let saved = store.load()?;
     let next = saved.after_fix(&host, &vips, &steps);
     if next != saved {

@@ -5,12 +5,14 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use lvs_core::sys::sysctl;
 
-use super::persist_option::{self, BootFiles};
+use super::persist_default;
+use super::persist_option::{self, BootFiles, REFUSED};
 use super::vip_args::VipArgs;
 use crate::cluster::vip::Vip;
 use crate::error::{SUCCESS, UsageError};
 use crate::host::kernel::Kernel;
 use crate::host::{HostState, run_steps};
+use crate::observe::caller::{self, RuntimeOnly};
 use crate::observe::persisted::Persisted;
 use crate::output::Output;
 use crate::plan::down_steps;
@@ -24,7 +26,10 @@ pub(crate) struct Args {
     /// Remove every VIP that rs-prep added to this host
     #[arg(long, conflicts_with_all = ["vips", "config"])]
     pub all: bool,
-    /// Also remove the VIPs from the boot files; with --all, every VIP in them
+    /// Leave the boot files as they are, so that the VIPs return at the next boot
+    #[arg(long, conflicts_with = "persist")]
+    pub runtime: bool,
+    /// Remove the VIPs from the boot files even if up did not write them there; with --all, every VIP in them
     #[arg(long)]
     pub persist: bool,
     /// Print the equivalent commands without changing anything
@@ -53,11 +58,14 @@ pub(crate) fn down(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     };
 
     let plan = down_steps::down(&host, &vips, &saved, |key| sysctl::read(key).ok().flatten());
+    let runtime_only = caller::runtime_only();
     let (mut retired, mut changes) = (Vec::new(), Vec::new());
     if args.persist {
         let boot = BootFiles::read()?;
         retired = if args.all { boot.vips() } else { vips.clone() };
-        changes = boot.remove(&retired)?;
+        changes = boot.remove(&host, &retired)?;
+    } else if !args.runtime && runtime_only.is_none() {
+        changes = persist_default::removals(&host, (!args.all).then_some(&vips), args.dry_run, out);
     }
     plan.notices.iter().for_each(|notice| out.notice(notice));
 
@@ -67,7 +75,7 @@ pub(crate) fn down(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         return Ok(SUCCESS);
     };
 
-    persist_option::ensure_writable(&changes)?;
+    persist_option::ensure_writable(&changes).context(REFUSED)?;
     run_steps::run_each(&mut kernel, &plan.steps)
         .context("not all undone; fix the cause and run down again")?;
     if plan.saved != saved {
@@ -84,8 +92,8 @@ pub(crate) fn down(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     }
 
     warn_if_left(&host, &retired, &vips, out);
-    // systemd sets this variable for ExecStop. When the unit stops, its VIPs are meant to return.
-    if std::env::var_os("SERVICE_RESULT").is_none() {
+    // When a unit stops or a hook runs, the VIPs are meant to return.
+    if !args.runtime && !matches!(runtime_only, Some(RuntimeOnly::Hook(_))) {
         warn_if_persisted(&vips, out);
     }
     Ok(SUCCESS)

@@ -5,6 +5,7 @@ pub(crate) mod check;
 pub(crate) mod down;
 pub(crate) mod heal;
 pub(crate) mod persist;
+pub(crate) mod persist_default;
 pub(crate) mod persist_option;
 pub(crate) mod probe;
 pub(crate) mod probe_paths;

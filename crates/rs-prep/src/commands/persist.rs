@@ -13,9 +13,9 @@ use lvs_core::sys::file::{self, replace_file};
 use crate::checks::next_boot;
 use crate::cluster::role::SyncMode;
 use crate::cluster::vip::Vip;
-use crate::commands::check;
 use crate::commands::up::Scope;
 use crate::commands::vip_args::{VipArgs, skip_unconfigured_tunnels, vip_as_held, vip_constructor};
+use crate::commands::{check, unpersist};
 use crate::error::{SUCCESS, UsageError};
 use crate::host::HostState;
 use crate::host::kernel::Kernel;
@@ -33,7 +33,7 @@ pub(crate) struct Args {
     /// The given VIPs use tunneling (lb_kind TUN)
     #[arg(long, conflicts_with = "config")]
     pub tunnel: bool,
-    /// Address scope of the given IPv4 VIPs; host needs --format unit [default: as persisted, or global]
+    /// Address scope of the given IPv4 VIPs; host needs --format unit [default: as persisted, or as on this host]
     #[arg(long, value_enum)]
     pub scope: Option<Scope>,
     /// The network configuration system of this host
@@ -74,11 +74,12 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     // Keep previously persisted VIPs. Files not written by rs-prep are rejected below.
     let existing_text = |format: Format| read_generated_file(&args.root.join(format.path()));
     let existing = existing_text(args.format)?;
-    let host_scoped = host_scoped(args, &vips, &existing)?;
-    let vips = boot_files::merge(&boot_files::vips_in(&existing), &vips);
+    let host_scoped = host_scoped(args, &host, &vips, &existing)?;
+    let replaced = vips_of_replaced_unit(args)?;
+    let vips = boot_files::merge(&boot_files::merge(&boot_files::vips_in(&existing), &replaced), &vips);
     let sync_mode = sync_mode.or(boot_files::sync_mode_in(&existing_text(Format::Sysctl)?));
 
-    let (mut files, apply_command) = files(dir, args.format, &vips, &host_scoped, sync_mode)?;
+    let (mut files, apply_command) = files(dir, args.format, &vips, &host_scoped, &existing, sync_mode)?;
     let breaks_tunnel = vips.iter().any(|vip| host.tunnel_needs_rp_filter_off(vip.addr));
     if breaks_tunnel {
         files.retain(|file| file.path != TUNNEL_SYSCTL);
@@ -91,13 +92,7 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         return Ok(SUCCESS);
     }
 
-    // Check all files before writing the first, so that a conflict changes nothing.
-    files.iter().try_for_each(|file| is_generated(&args.root.join(file.path)).map(|_| ()))?;
-    reject_second_format(args)?;
-    for file in &files {
-        write(&args.root, file, out)?;
-    }
-
+    install(args, &files, !replaced.is_empty(), out)?;
     if breaks_tunnel {
         remove_leftover(&args.root.join(TUNNEL_SYSCTL), out)?;
     }
@@ -117,6 +112,33 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     Ok(SUCCESS)
 }
 
+/// Returns the VIPs of a unit that only `up` has written, if another format is requested. That format takes them over, because
+/// nobody has chosen the unit.
+fn vips_of_replaced_unit(args: &Args) -> Result<Vec<Vip>> {
+    let unit = read_generated_file(&args.root.join(Format::Unit.path()))?;
+    let (vips, removable) = (boot_files::vips_in(&unit), boot_files::removable_in(&unit));
+    let is_replaced = !matches!(args.format, Format::Unit | Format::Sysctl)
+        && vips.iter().all(|vip| removable.contains(&vip.addr));
+    Ok(if is_replaced { vips } else { Vec::new() })
+}
+
+/// Writes the files, and then removes the unit if they replace it.
+fn install(args: &Args, files: &[File], replaces_unit: bool, out: &mut Output) -> Result<()> {
+    // Check all files before writing the first, so that a conflict changes nothing.
+    files.iter().try_for_each(|file| is_generated(&args.root.join(file.path)).map(|_| ()))?;
+    reject_second_format(args, replaces_unit)?;
+    for file in files {
+        write(&args.root, file, out)?;
+    }
+    if replaces_unit {
+        if let Some(link) = unpersist::enabled_link(&args.root) {
+            unpersist::remove(&link, out)?;
+        }
+        unpersist::remove(&args.root.join(Format::Unit.path()), out)?;
+    }
+    Ok(())
+}
+
 /// Warns about anything that keeps the files of `format` from taking effect. Returns false if nothing reads them at boot.
 pub(super) fn warn_of_boot_problems(root: &Path, format: Format, out: &Output) -> bool {
     if !matches!(format, Format::Unit | Format::Ifupdown) {
@@ -130,10 +152,24 @@ pub(super) fn warn_of_boot_problems(root: &Path, format: Format, out: &Output) -
 }
 
 /// Returns the VIPs that get scope host: those of the `existing` file, with `--scope` applied to the `requested` ones.
-fn host_scoped(args: &Args, requested: &[Vip], existing: &str) -> Result<BTreeSet<IpAddr>, UsageError> {
+/// Without that option, a VIP that is new to this host's unit keeps the scope that it has.
+fn host_scoped(
+    args: &Args,
+    host: &HostState,
+    requested: &[Vip],
+    existing: &str,
+) -> Result<BTreeSet<IpAddr>, UsageError> {
     let persisted = boot_files::host_scoped_in(existing);
     let ipv4: BTreeSet<_> = requested.iter().map(|vip| vip.addr).filter(IpAddr::is_ipv4).collect();
     match args.scope {
+        None if args.format == Format::Unit && args.root == Path::new("/") => {
+            let listed = boot_files::vips_in(existing);
+            let new = ipv4.into_iter().filter(|addr| listed.iter().all(|vip| vip.addr != *addr));
+            Ok(new
+                .filter(|addr| host.addresses_of(*addr).any(|held| held.host_scope))
+                .chain(persisted)
+                .collect())
+        }
         None => Ok(persisted),
         Some(Scope::Global) => Ok(&persisted - &ipv4),
         Some(Scope::Host) if args.format != Format::Unit => {
@@ -228,13 +264,19 @@ fn files(
     format: Format,
     vips: &[Vip],
     host_scoped: &BTreeSet<IpAddr>,
+    existing: &str,
     sync_mode: Option<SyncMode>,
 ) -> Result<(Vec<File>, String)> {
     let (file, dir) = (executable()?, custom_state_dir(dir)?);
     Ok(boot_files::files(
         format,
         vips,
-        Program { file: &file, state_dir: dir.as_deref(), host_scoped },
+        Program {
+            file: &file,
+            state_dir: dir.as_deref(),
+            host_scoped,
+            removable: &boot_files::removable_in(existing),
+        },
         sync_mode,
     )?)
 }
@@ -258,9 +300,10 @@ pub(super) fn read_generated_file(path: &Path) -> Result<String> {
 }
 
 /// Rejects a second format, because a forgotten file in the first would bring back VIPs that were removed.
-fn reject_second_format(args: &Args) -> Result<()> {
+fn reject_second_format(args: &Args, replaces_unit: bool) -> Result<()> {
     let (_settings, addresses) = PATHS.split_last().unwrap_or((&"", &[]));
     let others = addresses.iter().filter(|path| ![MODULES, TUNNEL_SYSCTL, args.format.path()].contains(path));
+    let others = others.filter(|path| !(replaces_unit && **path == Format::Unit.path()));
     let mut others =
         others.map(|path| args.root.join(path)).filter(|path| is_generated(path).unwrap_or(false));
     match others.next().filter(|_| args.format != Format::Sysctl) {

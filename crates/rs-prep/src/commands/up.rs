@@ -5,7 +5,8 @@ use std::path::Path;
 use anyhow::{Context, Result, bail};
 use clap::ValueEnum;
 
-use super::persist_option::{self, BootFiles};
+use super::persist_default;
+use super::persist_option::{self, BootFiles, REFUSED};
 use super::vip_args::{VipArgs, skip_unconfigured_tunnels, vip_constructor};
 use crate::checks::rp_filter;
 use crate::cluster::vip::Vip;
@@ -31,8 +32,8 @@ pub(crate) struct Args {
     /// The VIPs use tunneling (lb_kind TUN): add them to tunl0 or ip6tnl0 instead of lo
     #[arg(long, conflicts_with = "config", help_heading = SPECIAL)]
     pub tunnel: bool,
-    /// Address scope [default: as persisted, or global]; with host, this host never uses the VIP as a source address
-    #[arg(long, value_enum)]
+    /// Address scope [default: host for a new IPv4 VIP, so that this host never uses it as a source address]
+    #[arg(long, value_enum, help_heading = SPECIAL)]
     pub scope: Option<Scope>,
     /// Label for a single IPv4 VIP [default: the next free one of lo:0, lo:1, ...]
     #[arg(long, value_name = "LABEL", value_parser = address_labels::parse, help_heading = SPECIAL)]
@@ -40,8 +41,11 @@ pub(crate) struct Args {
     /// Do not add the customary host route; the kernel does not need it
     #[arg(long, help_heading = SPECIAL)]
     pub no_route: bool,
-    /// Also restore the VIPs after a reboot, with the scope that they have
-    #[arg(long)]
+    /// Add the VIPs only until the next reboot
+    #[arg(long, conflicts_with = "persist")]
+    pub runtime: bool,
+    /// Write the boot files even from a hook or without systemd, and change nothing if that is impossible
+    #[arg(long, help_heading = SPECIAL)]
     pub persist: bool,
     /// Print the equivalent commands without changing anything
     #[arg(short = 'n', long)]
@@ -62,23 +66,12 @@ pub(crate) enum Scope {
 /// # Errors
 /// Fails if a VIP is rejected or a step fails. The steps already applied are rolled back.
 pub(crate) fn up(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
-    if args.persist && (args.label.is_some() || args.no_route) {
-        let option = if args.no_route { "--no-route" } else { "--label" };
-        return Err(UsageError(format!(
-            "the boot files cannot store {option}; leave out either it or --persist"
-        ))
-        .into());
-    }
-
     let host_scope = args.scope.map(|scope| scope == Scope::Host);
     let route = !args.no_route;
-    let mut options = UpOptions {
-        route,
-        host_scope,
-        host_scoped: persisted::host_scoped(),
-        label: args.label.clone(),
-        ..UpOptions::default()
-    };
+    let mut options = UpOptions { route, host_scope, label: args.label.clone(), ..UpOptions::default() };
+    if args.persist {
+        persist_option::ensure_storable(&options).context(REFUSED)?;
+    }
 
     let mut kernel = Kernel::open()?;
     let vips = args.which.resolve(
@@ -90,39 +83,52 @@ pub(crate) fn up(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
             skip_unconfigured_tunnels(role, host)
         },
     )?;
+    options.host_scoped = persisted::host_scoped(&vips);
     up_steps::ignored_options(&vips, &options).iter().for_each(print_notice);
 
-    if args.dry_run {
+    let store = if args.dry_run { None } else { Some(StateFile::lock(dir)?) };
+    if args.persist {
+        add_and_persist(dir, store.as_ref(), &mut kernel, &vips, &options, out)?;
+        return Ok(SUCCESS);
+    }
+
+    match &store {
+        Some(store) => add_vips(store, &mut kernel, &vips, &options, out)?,
+        None => planned(&kernel.read()?, &vips, &options)?.iter().try_for_each(|step| out.line(step))?,
+    }
+    if !args.runtime {
         let host = kernel.read()?;
-        let steps = planned(&host, &vips, &options)?;
-        let changes =
-            if args.persist { BootFiles::read()?.add(dir, &host, &vips, &options)? } else { Vec::new() };
-        for step in steps {
-            out.line(step)?;
-        }
-        persist_option::print(&changes, out)?;
-        return Ok(SUCCESS);
+        persist_default::Up { dir, host: &host, options: &options, dry_run: args.dry_run }
+            .persist(&vips, out)?;
     }
+    Ok(SUCCESS)
+}
 
-    let store = StateFile::lock(dir)?;
-    if !args.persist {
-        add_vips(&store, &mut kernel, &vips, &options, out)?;
-        return Ok(SUCCESS);
-    }
-
-    // Validate both halves before changing either.
+/// Runs `up --persist`, which validates both halves before it changes either. A dry run has no `store`.
+fn add_and_persist(
+    dir: &Path,
+    store: Option<&StateFile>,
+    kernel: &mut Kernel,
+    vips: &[Vip],
+    options: &UpOptions,
+    out: &mut Output,
+) -> Result<()> {
     let host = kernel.read()?;
-    planned(&host, &vips, &options)?;
+    let steps = planned(&host, vips, options)?;
     let boot = BootFiles::read()?;
-    persist_option::ensure_writable(&boot.add(dir, &host, &vips, &options)?)?;
+    let changes = boot.add(dir, &host, vips, options).context(REFUSED)?;
+    let Some(store) = store else {
+        steps.iter().try_for_each(|step| out.line(step))?;
+        return persist_option::print(&changes, out);
+    };
+    persist_option::ensure_writable(&changes).context(REFUSED)?;
 
-    add_vips(&store, &mut kernel, &vips, &options, out)?;
+    add_vips(store, kernel, vips, options, out)?;
     // Plan again, because the files depend on the settings and devices that have just changed.
-    let changes = boot.add(dir, &kernel.read()?, &vips, &options)?;
+    let changes = boot.add(dir, &kernel.read()?, vips, options)?;
     persist_option::apply(&changes, out)
         .context("the VIPs are ready, but not persisted; fix the cause and run the command again")?;
-    boot.report_added(&vips, &changes, out)?;
-    Ok(SUCCESS)
+    boot.report_added(vips, &changes, out)
 }
 
 /// Adds the VIPs to the running host, and saves what `down` needs to undo that.

@@ -41,6 +41,15 @@ const NETWORK_FILES: [(&str, &str, &str); 6] = [
     ("etc/NetworkManager/system-connections", "", ""),
     ("etc/sysconfig/network-scripts", "ifcfg-", ""),
 ];
+/// The directories of hooks and units that may add an address at boot.
+const SCRIPT_DIRS: [&str; 6] = [
+    "etc/network/if-up.d",
+    "etc/NetworkManager/dispatcher.d",
+    "etc/networkd-dispatcher/routable.d",
+    "etc/systemd/system/multi-user.target.wants",
+    "etc/systemd/system/network.target.wants",
+    "etc/systemd/system/network-online.target.wants",
+];
 /// Suffixes of editor and package manager backups, which are ignored.
 const BACKUP_SUFFIXES: [&str; 8] = ["~", ".bak", ".old", ".orig", ".save", ".swp", ".rpmnew", ".rpmsave"];
 
@@ -68,18 +77,58 @@ pub(crate) fn read_config(root: &Path) -> BootConfig {
         let (begin, end) = (*begin, *end);
         files(&root.join(directory)).into_iter().filter(move |path| {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            let is_backup_file =
-                name.starts_with('.') || BACKUP_SUFFIXES.iter().any(|end| name.ends_with(end));
-            name.starts_with(begin) && name.ends_with(end) && !is_backup_file
+            name.starts_with(begin) && name.ends_with(end) && !is_backup_file(path)
         })
     };
     let mut network: Vec<_> = NETWORK_FILES.iter().flat_map(read).collect();
     network.push(root.join(boot_files::UNIT_SYMLINK));
-    boot.network = network
-        .into_iter()
-        .filter_map(|path| Some((path.display().to_string(), file::read_to_string(path).ok()?)))
-        .collect();
+    boot.network = network.iter().filter_map(|path| name_and_text(path)).collect();
     boot
+}
+
+/// Returns the path of a file of the administrator that adds `addr` to this host at boot.
+pub(crate) fn file_adding(addr: IpAddr) -> Option<String> {
+    let root = Path::new("/");
+    let mut scripts: Vec<_> = SCRIPT_DIRS.iter().flat_map(|directory| files(&root.join(directory))).collect();
+    scripts.retain(|path| !is_backup_file(path));
+    scripts.push(root.join("etc/rc.local"));
+
+    let mut candidates = read_config(root).network;
+    candidates.extend(scripts.iter().filter_map(|path| name_and_text(path)));
+    candidates.retain(|(_, text)| !text.starts_with(boot_files::FILE_HEADER));
+    let found = candidates.into_iter().find(|(_, text)| text.lines().any(|line| adds_address(line, addr)));
+    found.map(|(path, _)| path)
+}
+
+/// Returns true if a line of a network configuration or script adds `addr`, as opposed to using it as a name server or in a route.
+fn adds_address(line: &str, addr: IpAddr) -> bool {
+    let line = line.split('#').next().unwrap_or_default().to_lowercase();
+    let is_separator = |c: char| c.is_whitespace() || "=\"'[],;".contains(c);
+    let words: Vec<_> = line.split(is_separator).filter(|word| !word.is_empty()).collect();
+    let is_addr = |word: &&&str| word.split('/').next().is_some_and(|text| text.parse() == Ok(addr));
+    let Some(mention) = words.iter().find(is_addr) else { return false };
+
+    let has =
+        |names: &[&str]| words.iter().any(|word| names.contains(&word.rsplit('/').next().unwrap_or(word)));
+    let is_command = has(&["rs-prep", "ifconfig"]) && !has(&["down", "check", "probe", "heal"])
+        || has(&["ip"]) && has(&["a", "addr", "address"]) && has(&["add", "replace"]);
+    match words[0].trim_end_matches(|c: char| c.is_ascii_digit()) {
+        // In NetworkManager's files, a gateway may follow the address.
+        "address" => words.get(1) == Some(mention),
+        "ipaddr" | "ipv6addr" | "ipv6addr_secondaries" => true,
+        // In netplan, name servers have no prefix length.
+        "addresses:" | "-" => mention.contains('/') && !has(&["to:", "from:"]),
+        _ => is_command,
+    }
+}
+
+fn is_backup_file(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    name.starts_with('.') || BACKUP_SUFFIXES.iter().any(|end| name.ends_with(end))
+}
+
+fn name_and_text(path: &Path) -> Option<(String, String)> {
+    Some((path.display().to_string(), file::read_to_string(path).ok()?))
 }
 
 /// Returns the `ifcfg-lo:N` files without ARPUPDATE=no. Before RHEL 8, initscripts sent gratuitous ARP for them.
@@ -210,6 +259,37 @@ mod tests {
         assert_eq!(mentioning_file(), None);
         write("etc/network/interfaces");
         assert!(mentioning_file().is_some_and(|file| file.ends_with("etc/network/interfaces")));
+    }
+
+    #[test]
+    fn adding_an_address_differs_from_using_it() {
+        let adds = |line| adds_address(line, "10.0.0.1".parse().unwrap());
+        for line in [
+            "    address 10.0.0.1",
+            "Address=10.0.0.1/32",
+            "address2=10.0.0.1/32",
+            "IPADDR=\"10.0.0.1\"",
+            "  addresses: [127.0.0.1/8, 10.0.0.1/32]",
+            "  - \"10.0.0.1/32\":",
+            "post-up /sbin/ip addr add 10.0.0.1/32 dev lo",
+            "ifconfig lo:0 10.0.0.1 netmask 255.255.255.255",
+            "ExecStart=/usr/sbin/rs-prep up 10.0.0.1",
+        ] {
+            assert!(adds(line), "{line}");
+        }
+        for line in [
+            "# address 10.0.0.1",
+            "address 10.0.0.11",
+            "address1=10.0.0.2/24,10.0.0.1",
+            "DNS=10.0.0.1",
+            "  addresses: [10.0.0.1]",
+            "  - to: 10.0.0.1/32",
+            "up ip route add 10.0.0.1/32 dev lo",
+            "ExecStartPre=rs-prep check 10.0.0.1",
+            "ExecStart=vrrpd --vip 10.0.0.1/24",
+        ] {
+            assert!(!adds(line), "{line}");
+        }
     }
 
     #[test]

@@ -17,6 +17,8 @@ pub(crate) struct Persisted {
     pub format: Format,
     pub vips: Vec<Vip>,
     pub host_scoped: BTreeSet<IpAddr>,
+    /// The VIPs that a plain `down` may take out of the file.
+    pub removable: BTreeSet<IpAddr>,
     /// The unit's `--state-dir`, if it has one.
     pub state_dir: Option<PathBuf>,
 }
@@ -31,7 +33,8 @@ impl Persisted {
             if text.starts_with(FILE_HEADER) && !vips.is_empty() {
                 let (host_scoped, state_dir) =
                     (boot_files::host_scoped_in(&text), boot_files::state_dir_in(&text));
-                return Some(Self { format, vips, host_scoped, state_dir });
+                let removable = boot_files::removable_in(&text);
+                return Some(Self { format, vips, host_scoped, removable, state_dir });
             }
         }
         None
@@ -56,7 +59,15 @@ impl Persisted {
     }
 }
 
-/// Returns the VIPs that are persisted with scope host.
-pub(crate) fn host_scoped() -> BTreeSet<IpAddr> {
-    Persisted::read().map(|persisted| persisted.host_scoped).unwrap_or_default()
+/// Returns the VIPs that get scope host by default: those that are persisted with it, and the new IPv4 ones among `vips`
+/// unless this host's format cannot store that scope.
+pub(crate) fn host_scoped(vips: &[Vip]) -> BTreeSet<IpAddr> {
+    let ipv4 = vips.iter().map(|vip| vip.addr).filter(IpAddr::is_ipv4);
+    match Persisted::read() {
+        None => ipv4.collect(),
+        Some(persisted) if persisted.format == Format::Unit => {
+            ipv4.filter(|addr| !persisted.has(*addr)).chain(persisted.host_scoped.iter().copied()).collect()
+        }
+        Some(_) => BTreeSet::new(),
+    }
 }

@@ -1,4 +1,4 @@
-//! Plans the changes to the boot files for `up --persist` and `down --persist`. No I/O.
+//! Plans the changes to the boot files for `up` and `down`. No I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -8,11 +8,16 @@ use std::path::Path;
 use anyhow::{Result, bail};
 use clap::ValueEnum;
 
-use super::boot_files::{self, File, Format, Program, TUNNEL_SYSCTL, UNIT_SYMLINK};
+use super::boot_files::{self, File, Format, MODULES, Program, REMOVABLE_FILE, TUNNEL_SYSCTL, UNIT_SYMLINK};
 use super::up_validation::UpOptions;
 use crate::cluster::role::SyncMode;
 use crate::cluster::vip::{Forwarding, Vip};
 use crate::host::HostState;
+
+/// The files that the unit needs on a real server that is also a director.
+fn settings_paths() -> [&'static str; 2] {
+    [MODULES, Format::Sysctl.path()]
+}
 
 /// The boot files that rs-prep has written on this host.
 #[derive(Clone, Debug, Default)]
@@ -79,6 +84,23 @@ impl Installed {
         self.files.get(format.path()).map_or("", String::as_str)
     }
 
+    /// Returns true if the format's main file has anything that writing it again would lose.
+    pub(crate) fn is_edited(&self, format: Format) -> bool {
+        let text = self.text(format);
+        let executable = boot_files::executable_in(text).unwrap_or_default();
+        let Ok(files) = regenerate(format, text, &boot_files::vips_in(text), &executable) else {
+            return true;
+        };
+        // `persist` lists the VIPs in the order of its arguments, which is not read back.
+        let words = |text: &str| text.split_whitespace().map(str::to_owned).collect::<BTreeSet<_>>();
+        !text.is_empty() && files.last().is_none_or(|file| words(&file.text) != words(text))
+    }
+
+    /// Returns true if `up` has created this file of settings.
+    fn is_removable(&self, path: &str) -> bool {
+        self.files.get(path).is_some_and(|text| text.contains(REMOVABLE_FILE))
+    }
+
     fn has(&self, file: &File) -> bool {
         self.files.get(file.path) == Some(&file.text)
     }
@@ -110,7 +132,12 @@ pub(crate) fn add(
         check_format(format, *vip, &host_scoped)?;
     }
 
-    let mut all = boot_files::merge(&boot_files::vips_in(text), vips);
+    let listed = boot_files::vips_in(text);
+    let mut removable = boot_files::removable_in(text);
+    removable
+        .extend(vips.iter().map(|vip| vip.addr).filter(|addr| listed.iter().all(|vip| vip.addr != *addr)));
+
+    let mut all = boot_files::merge(&listed, vips);
     // The unit is read back in this order, so a second run generates the same text.
     all.sort_by_key(|vip| (vip.forwarding, host_scoped.contains(&vip.addr)));
     let current_mode = host.has_own_backup_only().then_some(SyncMode::AsBackup);
@@ -119,10 +146,17 @@ pub(crate) fn add(
 
     let persisted_dir = boot_files::state_dir_in(text);
     let state_dir = state_dir.or(persisted_dir.as_deref());
-    let program = Program { file: executable, state_dir, host_scoped: &host_scoped };
+    let program = Program { file: executable, state_dir, host_scoped: &host_scoped, removable: &removable };
     let (mut files, _) = boot_files::files(format, &all, program, sync_mode)?;
     if all.iter().any(|vip| host.tunnel_needs_rp_filter_off(vip.addr)) {
         files.retain(|file| file.path != TUNNEL_SYSCTL);
+    }
+    for file in
+        files.iter_mut().filter(|file| format == Format::Unit && settings_paths().contains(&file.path))
+    {
+        if !installed.files.contains_key(file.path) || installed.is_removable(file.path) {
+            file.add_comment(REMOVABLE_FILE);
+        }
     }
 
     let cleanup = tunnel_cleanup(installed, &files);
@@ -135,12 +169,17 @@ pub(crate) fn add(
     Ok(changes)
 }
 
-/// Returns the changes that take `vips` out of the boot files. The files of the format `sysctl.d` always stay, because
-/// something else may add a VIP that needs them.
+/// Returns the changes that take `vips` out of the boot files. Files of settings stay unless `up` has created them and
+/// `host` has no other VIP, because something else may add one that needs them.
 ///
 /// # Errors
 /// Fails if several formats are in use.
-pub(crate) fn remove(installed: &Installed, vips: &[Vip], executable: &Path) -> Result<Vec<Change>> {
+pub(crate) fn remove(
+    installed: &Installed,
+    host: &HostState,
+    vips: &[Vip],
+    executable: &Path,
+) -> Result<Vec<Change>> {
     let format = installed.format()?;
     let text = installed.text(format);
     let (retired, kept): (Vec<_>, Vec<_>) = boot_files::vips_in(text)
@@ -149,9 +188,7 @@ pub(crate) fn remove(installed: &Installed, vips: &[Vip], executable: &Path) -> 
     if retired.is_empty() {
         return Ok(Vec::new());
     }
-    let (host_scoped, state_dir) = (boot_files::host_scoped_in(text), boot_files::state_dir_in(text));
-    let program = Program { file: executable, state_dir: state_dir.as_deref(), host_scoped: &host_scoped };
-    let (files, _) = boot_files::files(format, &kept, program, None)?;
+    let files = regenerate(format, text, &kept, executable)?;
     let cleanup = tunnel_cleanup(installed, &files);
     let mut changes = Vec::new();
     if kept.is_empty() {
@@ -160,11 +197,29 @@ pub(crate) fn remove(installed: &Installed, vips: &[Vip], executable: &Path) -> 
             changes.push(Change::Remove(UNIT_SYMLINK));
         }
         changes.push(Change::Remove(format.path()));
+        if host.non_arp_vips().all(|held| retired.iter().any(|vip| vip.addr == held.prefix.addr)) {
+            let created = settings_paths().into_iter().filter(|path| installed.is_removable(path));
+            changes.extend(created.map(Change::Remove));
+        }
     } else {
         changes.extend(files.into_iter().filter(|file| file.path == format.path()).map(Change::Write));
     }
     changes.extend(cleanup);
     Ok(changes)
+}
+
+/// Returns the files for the `kept` VIPs, with the options that they have in `text`. The format's main file is the last.
+fn regenerate(format: Format, text: &str, kept: &[Vip], executable: &Path) -> Result<Vec<File>> {
+    let (host_scoped, state_dir) = (boot_files::host_scoped_in(text), boot_files::state_dir_in(text));
+    let mut removable = boot_files::removable_in(text);
+    removable.retain(|addr| kept.iter().any(|vip| vip.addr == *addr));
+    let program = Program {
+        file: executable,
+        state_dir: state_dir.as_deref(),
+        host_scoped: &host_scoped,
+        removable: &removable,
+    };
+    Ok(boot_files::files(format, kept, program, None)?.0)
 }
 
 /// Returns true if `vip` has scope host, or will get it from `up`.

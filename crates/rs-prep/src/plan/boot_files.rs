@@ -20,6 +20,13 @@ use crate::host::step::backup_only;
 /// The first line of every file; only files that begin with it are replaced or removed.
 pub(crate) const FILE_HEADER: &str = "# Written by rs-prep persist; rs-prep unpersist removes it.";
 
+/// Begins the comment that lists the VIPs which `up` has added to a file. The units of earlier releases run a plain `down` at
+/// each shutdown, so that command must not remove any other VIP.
+const REMOVABLE_VIPS: &str = "# A plain rs-prep down removes:";
+
+/// The comment in a file of settings that `up` has created for the unit.
+pub(crate) const REMOVABLE_FILE: &str = "# A plain rs-prep down removes this file with the last VIP.";
+
 /// The network configuration system for which files are generated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
@@ -46,6 +53,13 @@ pub(crate) struct File {
     pub path: &'static str,
     pub mode: u32,
     pub text: String,
+}
+
+impl File {
+    /// Inserts a comment below the header.
+    pub(crate) fn add_comment(&mut self, comment: &str) {
+        self.text.insert_str(FILE_HEADER.len(), &format!("\n{comment}"));
+    }
 }
 
 const SYSCTL: &str = "etc/sysctl.d/90-lvs-real-server.conf";
@@ -122,7 +136,7 @@ pub(crate) fn sources_interfaces_d(interfaces: &str) -> bool {
 pub(crate) fn vips_in(text: &str) -> Vec<Vip> {
     let mut found = Vec::new();
     // ExecStop repeats all VIPs without distinguishing tunnels.
-    for line in text.lines().filter(|line| !line.starts_with("ExecStop=")) {
+    for line in text.lines().filter(|line| !line.starts_with("ExecStop=") && !line.starts_with('#')) {
         // The program path before the subcommand may contain anything, even an address.
         let after = line.rsplit_once(" up ").map(|(_, after)| after);
         let tunnel = after.is_some_and(|after| after.starts_with("--tunnel "));
@@ -139,11 +153,26 @@ pub(crate) fn host_scoped_in(text: &str) -> BTreeSet<IpAddr> {
     lines.flat_map(vips_in).map(|vip| vip.addr).collect()
 }
 
+/// Returns the VIPs that a plain `down` may take out of a generated file.
+pub(crate) fn removable_in(text: &str) -> BTreeSet<IpAddr> {
+    let list = text.lines().find_map(|line| line.strip_prefix(REMOVABLE_VIPS)).unwrap_or_default();
+    list.split_whitespace().filter_map(|word| word.parse().ok()).collect()
+}
+
+/// Returns the words of the command that stops a generated unit.
+fn stop_command_in(text: &str) -> Option<Vec<String>> {
+    // The quoting of `unit_word` is also valid in a shell.
+    shlex::split(text.lines().find_map(|line| line.strip_prefix("ExecStop="))?)
+}
+
+/// Returns the executable of a generated unit.
+pub(crate) fn executable_in(text: &str) -> Option<PathBuf> {
+    Some(stop_command_in(text)?.first()?.replace("%%", "%").into())
+}
+
 /// Returns the `--state-dir` of a generated unit.
 pub(crate) fn state_dir_in(text: &str) -> Option<PathBuf> {
-    let command = text.lines().find_map(|line| line.strip_prefix("ExecStop="))?;
-    // The quoting of `unit_word` is also valid in a shell.
-    let words = shlex::split(command)?;
+    let words = stop_command_in(text)?;
     let [_, option, dir, ..] = &words[..] else { return None };
     (option == "--state-dir").then(|| dir.replace("%%", "%").replace("$$", "$").into())
 }
@@ -191,6 +220,8 @@ pub(crate) struct Program<'a> {
     pub state_dir: Option<&'a Path>,
     /// The VIPs that get `--scope host`.
     pub host_scoped: &'a BTreeSet<IpAddr>,
+    /// The VIPs that a plain `down` may remove, in any format.
+    pub removable: &'a BTreeSet<IpAddr>,
 }
 
 /// Returns the files of `format`, settings first, and the command that applies them without a reboot. `sync_mode` adds
@@ -242,7 +273,12 @@ pub(crate) fn files(
         let text = format!("{FILE_HEADER}\n-net.ipv4.conf.tunl0.rp_filter = 2\n");
         settings.push(File { path: TUNNEL_SYSCTL, mode: 0o644, text });
     }
-    settings.push(File { path, mode, text });
+    let mut file = File { path, mode, text };
+    if !program.removable.is_empty() {
+        let list: Vec<_> = program.removable.iter().map(ToString::to_string).collect();
+        file.add_comment(&format!("{REMOVABLE_VIPS} {}", list.join(" ")));
+    }
+    settings.push(file);
     Ok((settings, apply_command))
 }
 
@@ -333,6 +369,7 @@ fn network_manager_text(vips: &[Vip]) -> String {
 
 fn unit_text(vips: &[Vip], program: Program<'_>) -> String {
     let groups = arguments(vips, program.host_scoped);
+    let runtime = if program.removable.is_empty() { "" } else { " --runtime" };
     let program = command(program);
     let of = |forwarding| vips.iter().filter(move |vip| vip.forwarding == forwarding);
     let words = |list: &mut dyn Iterator<Item = &Vip>| list.map(|vip| format!(" {vip}")).collect::<String>();
@@ -344,7 +381,7 @@ fn unit_text(vips: &[Vip], program: Program<'_>) -> String {
     for group in groups {
         add!(text, "ExecStart={program} up {group}");
     }
-    add!(text, "ExecStop={program} down{direct}{tunnel}");
+    add!(text, "ExecStop={program} down{runtime}{direct}{tunnel}");
     add!(text, "\n[Install]\nWantedBy=multi-user.target");
     text
 }

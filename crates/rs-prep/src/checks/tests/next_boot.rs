@@ -21,7 +21,7 @@ fn settings_lost_at_reboot_are_reported() {
     let netplan = ("50.yaml", "nameservers:\n  addresses: [192.168.15.111]\n");
     assert_eq!(codes(&[tuned], &[netplan, unit]), [], "other files that mention the VIP do not matter");
     let (program, dir) = (Path::new("/usr/sbin/rs-prep"), Some(Path::new("/srv/lvs")));
-    let program = Program { file: program, state_dir: dir, host_scoped: &[].into() };
+    let program = Program { file: program, state_dir: dir, host_scoped: &[].into(), removable: &[].into() };
     let (files, _) = boot_files::files(Format::Unit, &expected().vips, program, None).unwrap();
     assert_eq!(
         codes(&[tuned], &[("rs-prep.service", &files[0].text)]),

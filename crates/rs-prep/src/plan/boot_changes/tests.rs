@@ -1,7 +1,7 @@
 use super::*;
 use crate::host::Address;
 use crate::host::testing::{bare_host, held};
-use crate::plan::boot_files::{FILE_HEADER, MODULES};
+use crate::plan::boot_files::FILE_HEADER;
 
 const PROGRAM: &str = "/sbin/rs-prep";
 
@@ -32,7 +32,7 @@ fn up(installed: &mut Installed, vips: &[Vip], options: &UpOptions) -> Result<us
 }
 
 fn down(installed: &mut Installed, vips: &[Vip]) {
-    let changes = remove(installed, vips, Path::new(PROGRAM)).unwrap();
+    let changes = remove(installed, &bare_host(), vips, Path::new(PROGRAM)).unwrap();
     apply(installed, changes);
 }
 
@@ -83,13 +83,25 @@ fn two_formats_are_refused() {
 }
 
 #[test]
-fn last_removal_leaves_only_the_settings() {
-    let (mut installed, vips) = (Installed::default(), [Vip::tunnel("10.0.0.1".parse().unwrap())]);
+fn last_removal_leaves_only_the_settings_that_were_there() {
+    let (mut installed, vips) = (using(Format::Sysctl), [Vip::tunnel("10.0.0.1".parse().unwrap())]);
     up(&mut installed, &vips, &UpOptions { sync_mode: Some(SyncMode::AsBackup), ..UpOptions::default() })
         .unwrap();
     assert!(installed.files.contains_key(TUNNEL_SYSCTL));
     down(&mut installed, &[vip("10.0.0.1")]);
     assert!(!installed.is_enabled);
+    assert_eq!(Vec::from_iter(installed.files.into_keys()), [Format::Sysctl.path()]);
+}
+
+#[test]
+fn created_settings_stay_for_a_vip_of_another_program() {
+    let (mut installed, vips) = (Installed::default(), [vip("10.0.0.1")]);
+    up(&mut installed, &vips, &UpOptions { sync_mode: Some(SyncMode::AsBackup), ..UpOptions::default() })
+        .unwrap();
+    let mut host = bare_host();
+    host.addresses.push(held("10.0.0.2/32", "lo", "lo:1"));
+    let changes = remove(&installed, &host, &vips, Path::new(PROGRAM)).unwrap();
+    apply(&mut installed, changes);
     assert_eq!(Vec::from_iter(installed.files.into_keys()), [MODULES, Format::Sysctl.path()]);
 }
 

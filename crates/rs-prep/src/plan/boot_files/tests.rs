@@ -6,7 +6,7 @@ fn vips() -> Vec<Vip> {
 
 fn program(file: &str) -> Program<'_> {
     static NO_VIPS: BTreeSet<IpAddr> = BTreeSet::new();
-    Program { file: Path::new(file), state_dir: None, host_scoped: &NO_VIPS }
+    Program { file: Path::new(file), state_dir: None, host_scoped: &NO_VIPS, removable: &NO_VIPS }
 }
 
 fn last(format: Format) -> File {

@@ -201,10 +201,8 @@ fn classify(finding: Finding, route: &Route<'_>) -> Observation {
 fn with_preparation(finding: Finding, route: &Route<'_>) -> Finding {
     let (vip, rip) = (route.vip(), route.rip());
     let tunnel = if route.path.method == Method::Ipip { " --tunnel" } else { "" };
-    // `up` refuses to change the scope of a VIP that the server already has.
-    let scope = if vip.is_ipv4() && finding.code == "vip-missing" { " --scope host" } else { "" };
     let advice = vec![
-        format!("on {rip}: rs-prep up {vip}{tunnel}{scope} --persist"),
+        format!("on {rip}: rs-prep up {vip}{tunnel}"),
         format!("if that does not help, there: rs-prep check {vip}{tunnel}"),
     ];
     Finding { advice, ..finding }
