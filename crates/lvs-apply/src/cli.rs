@@ -24,7 +24,7 @@ Examples, for each director, beginning with the backup:
   lvs-apply --strict                # after you edit a keepalived.conf in place
 
 To add a VIP, run this on each real server:
-  rs-prep up 192.168.15.112 --scope host --persist
+  rs-prep up 192.168.15.112
 Then run 'lvs-apply --edit both' on each director. Add the service to the rules:
   -A -t 192.168.15.112:443 -s rr
   -a -t 192.168.15.112:443 -r 192.168.15.109 -g

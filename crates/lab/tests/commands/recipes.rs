@@ -41,6 +41,8 @@ impl<A: Application> Site<A> {
         let servers =
             [109, 110].map(|last| lab.host(&format!("r{last}"), &[&format!("192.168.15.{last}/24")]));
         for server in &servers {
+            // rs-prep persists the VIPs only where systemd runs.
+            server.ok("mkdir -p /run/systemd/system");
             for vip in &vips {
                 follow(server, &block(SERVER_BLOCK).replace(README_VIP, &vip.to_string()));
             }

@@ -115,7 +115,7 @@ fn idle_servers_do_not_count_and_force_overrides_a_test() {
             "Changes\n  + VIP 10.0.0.112\n  + service 10.0.0.112:80 with 2 real servers\n",
             "  ok      no other host has 10.0.0.112\n",
             "  FAILED  10.0.0.1 and 10.0.0.2 do not accept 10.0.0.112\n",
-            "help: on each, run: rs-prep up 10.0.0.112 --scope host --persist\nNothing was applied.",
+            "help: on each, run: rs-prep up 10.0.0.112\nNothing was applied.",
         ] {
             assert!(output.status == 1 && output.stdout.contains(line), "{line}: {output}");
         }

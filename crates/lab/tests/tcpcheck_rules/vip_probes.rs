@@ -166,7 +166,7 @@ fn server_without_the_vip_gets_no_clients() {
     site.server(2).ok("rs-prep down --all");
     daemon.wait_for_line("10.0.0.2:80 is down: timed out", 10 * SECONDS);
     site.expect(&[(1, 1), (2, 0)]);
-    let (cause, remedy) = ("may lack the VIP 10.0.0.100", "rs-prep up 10.0.0.100 --scope host --persist");
+    let (cause, remedy) = ("may lack the VIP 10.0.0.100", "rs-prep up 10.0.0.100");
     daemon.wait_for_line(remedy, 3 * SECONDS);
     for command in
         ["tcpcheck status", "tcpcheck explain 10.0.0.2", "tcpcheck resume 10.0.0.2 --wait 1s", "lvs-doctor"]

@@ -5,7 +5,7 @@ use lvs_protocol::candidates::Kind;
 const RULES: &str = "\
 # The services and their real servers. Each line has the arguments of one ipvsctl command.
 # Remove the '#' before the last three lines, and enter your VIP and your servers.
-# First run this on each server: rs-prep up VIP --scope host --persist
+# First run this on each server: rs-prep up VIP
 
 #-A -t 192.168.15.111:443 -s rr
 #-a -t 192.168.15.111:443 -r 192.168.15.109 -g

@@ -223,9 +223,8 @@ fn verdict(statement: Statement<'_>, servers: &BTreeSet<IpAddr>) -> Verdict {
             .note(format!("{vip} is not tested on {names}: the probe does not work for today's VIPs either")),
         Statement::LacksVip(vip, level) => {
             let (verb, place) = if servers.len() == 1 { ("does", "there") } else { ("do", "on each") };
-            let scope = if vip.is_ipv4() { " --scope host" } else { "" };
             let message = format!("{} {verb} not accept {vip}", enumerate(servers));
-            code.at(level, message).with_help(format!("{place}, run: rs-prep up {vip}{scope} --persist"))
+            code.at(level, message).with_help(format!("{place}, run: rs-prep up {vip}"))
         }
         Statement::Broken { target, method, level, cause, repair } => {
             code.at(level, format!("{target} by {method}: {cause}")).with_help(repair)

@@ -87,8 +87,7 @@ impl SilentVip {
         if self.may_be_director {
             return format!("to find out, run there: rs-prep check {vip}");
         }
-        let scope = if vip.is_ipv4() { " --scope host" } else { "" };
-        format!("to add the VIP, run there: rs-prep up {vip}{scope} --persist")
+        format!("to add the VIP, run there: rs-prep up {vip}")
     }
 }
 
@@ -116,11 +115,11 @@ mod tests {
 
     #[test]
     fn timeout_at_the_vip_ends_with_a_command() {
-        let up = "rs-prep up 10.0.0.9 --scope host --persist";
+        let up = "rs-prep up 10.0.0.9";
         for (attempts, command) in [
             (&[PROBE][..], up),
             (&[PROBE, (PAGE, None), ("ask for 10.0.0.8:80 on 10.0.0.1", None)], up),
-            (&[("ask for [fd00::9]:80 on fd00::1", Some(TIMED_OUT))], "rs-prep up fd00::9 --persist"),
+            (&[("ask for [fd00::9]:80 on fd00::1", Some(TIMED_OUT))], "rs-prep up fd00::9"),
             (&[DIRECTOR_PROBE, (PAGE, None)], "rs-prep check 10.0.0.9"),
         ] {
             assert!(hint(attempts).is_some_and(|hint| hint.ends_with(command)), "{attempts:?}");

@@ -52,9 +52,10 @@ pub(super) fn warn(config: &Config, host: &Host, findings: &mut Findings) {
     {
         let message = "IPVS forwards nothing on this host: lvs_sync_daemon without an instance receives connection state all the \
                        time, and net.ipv4.vs.backup_only=1 disables IPVS while it does";
-        findings.warning("ipvs-off", daemon.interface.place, message.to_owned()).for_all_tools().help(
-            "sysctl -w net.ipv4.vs.backup_only=0 (rs-prep up --config FILE --persist sets and keeps it)",
-        );
+        findings
+            .warning("ipvs-off", daemon.interface.place, message.to_owned())
+            .for_all_tools()
+            .help("sysctl -w net.ipv4.vs.backup_only=0 (rs-prep up --config FILE sets and keeps it)");
     }
     let both = both_roles(config, |addr| host.addresses.contains(&addr));
     let (Some((vip, instance)), false) = (

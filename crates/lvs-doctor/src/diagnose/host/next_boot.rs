@@ -9,7 +9,7 @@ use crate::report::{Code, Problems};
 /// Parts of commands whose effect ends at a reboot, each with the way to keep it. The first match applies.
 const TEMPORARY_COMMANDS: [(&[&str], &str); 5] = [
     (
-        &["rs-prep up", "rs-prep check --fix", "rs-prep heal"],
+        &["rs-prep check --fix", "rs-prep heal"],
         "run 'rs-prep persist --format unit --write' on the real server",
     ),
     (&[".arp_ignore=", ".arp_announce=", ".backup_only="], "run 'rs-prep persist --format sysctl.d --write'"),
@@ -74,7 +74,7 @@ pub(in crate::diagnose) fn mark_temporary_fixes(found: &mut Problems) {
 fn how_to_keep(commands: &str) -> Option<String> {
     // A permanent fix ends with the command that stores or activates it, so only the last one counts.
     let last = commands.rsplit(['&', ';']).next()?;
-    if last.contains("firewall-cmd --permanent") || last.contains(" --persist") {
+    if ["firewall-cmd --permanent", " --persist", "rs-prep up"].iter().any(|part| last.contains(part)) {
         return None;
     }
     if let Some(command) = persistent_up(last) {
@@ -88,12 +88,9 @@ fn how_to_keep(commands: &str) -> Option<String> {
     None
 }
 
-/// Returns the command that persists the VIP which `command` adds or repairs. It leaves the VIP's scope as it is.
+/// Returns the command that persists the VIP which `command` repairs. It leaves the VIP's scope as it is.
 fn persistent_up(command: &str) -> Option<String> {
-    if let Some((_, arguments)) = command.split_once("rs-prep up ") {
-        return Some(format!("rs-prep up {arguments} --persist"));
-    }
     let (_, vip) = command.split_once("rs-prep check --fix ")?;
     let vip: IpAddr = vip.parse().ok()?;
-    Some(format!("rs-prep up {vip} --persist"))
+    Some(format!("rs-prep up {vip}"))
 }

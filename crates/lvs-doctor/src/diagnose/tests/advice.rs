@@ -192,7 +192,7 @@ fn fix_that_a_reboot_undoes_says_so() {
         evidence.probes.vips[0].edit().findings[0].commands.push(command.to_owned());
         let fix = finding(&evidence, &Code::Leak).fix;
         assert_eq!(fix.contains("  # for the next boot"), is_temporary, "{fix}");
-        assert_eq!(fix.contains("'rs-prep up 10.0.0.1 --persist'"), command.contains("--fix"), "{fix}");
+        assert_eq!(fix.contains("'rs-prep up 10.0.0.1'"), command.contains("--fix"), "{fix}");
     }
 }
 
