@@ -46,8 +46,9 @@ fn reboot(host: &Host, systemd: &Daemon) -> Daemon {
     assert_eq!(systemd::run(host, "systemctl is-active rs-prep.service").stdout, "inactive\n");
     host.ok(&["sh", "-c", "kill -KILL $(pgrep -o -x systemd)"]);
     wait(150 * SECONDS, "the end of systemd", || !systemd.running());
-    // The lab's host keeps its addresses. A unit that was never started does not remove them.
-    host.ok("rs-prep down --all --runtime");
+    // The lab's host keeps its addresses and settings. A unit that was never started does not remove them.
+    host.ok("rs-prep down 192.168.15.111 --runtime");
+    host.ok("sysctl -qw net.ipv4.conf.all.arp_ignore=0 net.ipv4.conf.all.arp_announce=0");
     assert!(!is_ready(host));
     boot(host)
 }

@@ -14,6 +14,7 @@ use crate::error::{SUCCESS, UsageError};
 use crate::host::kernel::Kernel;
 use crate::host::step::Step;
 use crate::host::{HostState, run_steps};
+use crate::observe::caller::{self, RuntimeOnly};
 use crate::observe::{persisted, route_lookups};
 use crate::output::{Output, print_notice};
 use crate::plan::address_labels;
@@ -84,7 +85,10 @@ pub(crate) fn up(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         },
     )?;
     options.host_scoped = persisted::host_scoped(&vips);
-    up_steps::ignored_options(&vips, &options).iter().for_each(print_notice);
+    // The unit itself gives both families with --scope host.
+    if !matches!(caller::runtime_only(), Some(RuntimeOnly::Hook(_))) {
+        up_steps::ignored_options(&vips, &options).iter().for_each(print_notice);
+    }
 
     let store = if args.dry_run { None } else { Some(StateFile::lock(dir)?) };
     if args.persist {

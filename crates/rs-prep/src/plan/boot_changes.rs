@@ -139,7 +139,7 @@ pub(crate) fn add(
 
     let mut all = boot_files::merge(&listed, vips);
     // The unit is read back in this order, so a second run generates the same text.
-    all.sort_by_key(|vip| (vip.forwarding, host_scoped.contains(&vip.addr)));
+    all.sort_by_key(|vip| (vip.forwarding, host_scoped.contains(&vip.addr), vip.addr.is_ipv6()));
     let current_mode = host.has_own_backup_only().then_some(SyncMode::AsBackup);
     let sync_mode =
         options.sync_mode.or(current_mode).or(boot_files::sync_mode_in(installed.text(Format::Sysctl)));

@@ -150,7 +150,7 @@ pub(crate) fn vips_in(text: &str) -> Vec<Vip> {
 /// Returns the VIPs that a generated unit adds with scope host.
 pub(crate) fn host_scoped_in(text: &str) -> BTreeSet<IpAddr> {
     let lines = text.lines().filter(|line| line.starts_with("ExecStart=") && line.contains(" --scope host "));
-    lines.flat_map(vips_in).map(|vip| vip.addr).collect()
+    lines.flat_map(vips_in).map(|vip| vip.addr).filter(IpAddr::is_ipv4).collect()
 }
 
 /// Returns the VIPs that a plain `down` may take out of a generated file.
@@ -368,7 +368,17 @@ fn network_manager_text(vips: &[Vip]) -> String {
 }
 
 fn unit_text(vips: &[Vip], program: Program<'_>) -> String {
-    let groups = arguments(vips, program.host_scoped);
+    let mut on_scoped_line = program.host_scoped.clone();
+    // The option does not affect IPv6, so one command can add both families. Units without a removable VIP keep the released text.
+    for vip in ipv6_vips(vips).filter(|_| !program.removable.is_empty()) {
+        if vips
+            .iter()
+            .any(|other| other.forwarding == vip.forwarding && program.host_scoped.contains(&other.addr))
+        {
+            on_scoped_line.insert(vip.addr);
+        }
+    }
+    let groups = arguments(vips, &on_scoped_line);
     let runtime = if program.removable.is_empty() { "" } else { " --runtime" };
     let program = command(program);
     let of = |forwarding| vips.iter().filter(move |vip| vip.forwarding == forwarding);
