@@ -6,6 +6,6 @@
 set -euo pipefail
 : "${1:?usage: director-maintenance.sh COMMAND...}"
 
-vrrpd release --require-successor
+vrrpd release
 "$@"
 vrrpd resume --wait 2m

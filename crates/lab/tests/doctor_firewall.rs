@@ -209,7 +209,7 @@ fn printed_commands_open_iptables_for_the_whole_cluster() {
         connection.wait_for_line("r11 5", 10 * SECONDS);
     }
     wait(30 * SECONDS, "the other director's messages", || first.ok("vrrpd status").contains(": equal"));
-    first.ok("vrrpd release --require-successor");
+    first.ok("vrrpd release");
     wait(10 * SECONDS, "the new master", || second.holds(VIPS[0]));
     for connection in &connections {
         connection.wait_for_line_after(clock::now(), "r11 ", 10 * SECONDS);

@@ -181,7 +181,7 @@ fn damage_to_a_real_cluster_is_detected() {
         (Invariant::Sync, "shell d2 ipvsctl --start-daemon master --mcast-interface ens192"),
         (Invariant::Table, "shell d1 tcpcheck drain 10.0.0.22"),
         (Invariant::Status, "cable s3 down"),
-        (Invariant::Released, "shell d2 vrrpd release B"),
+        (Invariant::Released, "shell d2 vrrpd release --force B"),
         (Invariant::Master, "cut d1 d2"),
         (Invariant::State, "link d2 down"),
         (Invariant::Daemon, "kill d1 vrrpd"),

@@ -189,7 +189,7 @@ fn proxy_survives_evacuation_of_a_new_master() {
     };
     assert_eq!(run_proxy(), 0);
 
-    a.ok("vrrpd release --require-successor");
+    a.ok("vrrpd release");
     let moved_server = format!("-t {}:80 -r 192.168.15.102", VIPS[0]);
     wait(20 * SECONDS, "the end of the move", || !a.ok("ipvsctl -Sn").contains(&moved_server));
     let evacuation = b.spawn("tcpcheck drain 192.168.15.102 --evacuate --wait 10m");
@@ -207,7 +207,7 @@ fn roll_leaves_expire_nodest_conn_off_for_the_own_server() {
     machines.machines.iter_mut().for_each(|director| director.options = "--by-vip");
     machines.start();
     let [a, b] = machines.machines.each_ref().map(|machine| &machine.host);
-    b.ok("vrrpd release --require-successor");
+    b.ok("vrrpd release");
     wait(20 * SECONDS, "all servers on a", || a.ok("ipvsctl -Sn").matches("-w 1").count() == 4);
     a.script("/etc/update", "echo \"$1 has $(sysctl -n net.ipv4.vs.expire_nodest_conn)\"");
 

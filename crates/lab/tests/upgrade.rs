@@ -133,7 +133,8 @@ fn vrrpd_removes_leftovers_and_keeps_released_instances(release: &str) {
     host.write(FILE, &both(90));
     daemon.signal(Signal::SIGHUP);
     wait(10 * SECONDS, "the new priority", || host.run("vrrpd status").stdout.contains("90"));
-    host.ok(&pre_upgrade_command("vrrpd release VI_2"));
+    // No other router takes over. The client is the current one, because 0.9.0 has no --force.
+    host.ok("vrrpd release --force VI_2");
     wait(10 * SECONDS, "the released VIP to be removed", || !shown("15.112/32"));
     host.ok("vrrpd status");
     daemon.kill();

@@ -186,14 +186,14 @@ fn a_release_does_not_accept_a_successor_without_a_table() {
         router.wait_for_line("has no IPVS service", 10 * SECONDS);
     };
     remove_table(&site.low, &site.running[2], &site.running[4]);
-    let refused = site.high.run("vrrpd release --require-successor");
+    let refused = site.high.run("vrrpd release");
     assert!(refused.status == 1 && holds(&site.high) && !holds(&site.low), "{refused}");
 
     // If neither has a table, the VIP has other uses, or nothing is lost.
     remove_table(&site.high, &site.running[1], &site.running[3]);
     pause(3 * SECONDS);
     let (master, backup) = if holds(&site.high) { (&site.high, &site.low) } else { (&site.low, &site.high) };
-    master.ok("vrrpd release --require-successor");
+    master.ok("vrrpd release");
     site.expect(backup);
 }
 
@@ -201,11 +201,11 @@ fn a_release_does_not_accept_a_successor_without_a_table() {
 fn a_release_accepts_a_successor_without_a_server_only_if_the_master_has_none() {
     let site = Site::new("", Program::Vrrpd);
     set_reachable(&site.low, false);
-    let refused = site.high.run("vrrpd release --require-successor");
+    let refused = site.high.run("vrrpd release");
     assert!(refused.status == 1 && holds(&site.high) && !holds(&site.low), "{refused}");
 
     set_reachable(&site.high, false);
-    site.high.ok("vrrpd release --require-successor");
+    site.high.ok("vrrpd release");
     site.expect(&site.low);
 }
 
@@ -216,14 +216,14 @@ fn a_release_accepts_a_successor_with_suspended_checks_unless_they_have_failed()
     set_reachable(&site.high, true);
     let status = site.low.ok("vrrpd status");
     assert!(status.contains("no real server is reached"), "its priority must stay low: {status}");
-    site.high.ok("vrrpd release --require-successor");
+    site.high.ok("vrrpd release");
     site.expect(&site.low);
     set_reachable(&site.low, true);
 
     set_reachable(&site.low, false);
     site.high.ok("vrrpd resume");
     site.expect(&site.high);
-    let refused = site.high.run("vrrpd release --require-successor");
+    let refused = site.high.run("vrrpd release");
     assert!(refused.status == 1 && holds(&site.high), "{refused}");
 }
 

@@ -42,7 +42,7 @@ fn the_sync_keeps_idle_connections_when_the_copy_times_out() {
     let pair = with_large_table(VRRPD, add_sync);
     let _strace = slow_down_listing(&pair.directors[0]);
     let (streams, started) = ([(); 10].map(|()| open(&pair)), clock::now());
-    let release = pair.directors[0].spawn("vrrpd release --require-successor --copy-timeout 5s");
+    let release = pair.directors[0].spawn("vrrpd release --copy-timeout 5s");
     assert_eq!(release.wait_for_exit(15 * SECONDS), 0, "{}", release.log());
     assert!(clock::now() - started >= 5 * SECONDS && holds(&pair.directors[1]), "{}", pair.logs());
     assert!(release.log().contains("the connection sync may have kept them"), "{}", release.log());
@@ -56,13 +56,13 @@ fn a_long_release_names_the_option_which_then_shortens_it() {
         (&pair.directors, slow_down_listing(&pair.directors[0]), open(&pair));
 
     // The timeout of an interrupted release must not apply to the next one, which continues the same copy.
-    let interrupted = master.spawn("vrrpd release --require-successor --copy-timeout 8s");
+    let interrupted = master.spawn("vrrpd release --copy-timeout 8s");
     pair.routers[0].wait_for_line(LARGE_TABLE, TIMEOUT);
     interrupted.signal(Signal::SIGINT);
     assert_eq!(interrupted.wait_for_exit(TIMEOUT), 1, "{}", interrupted.log());
     assert!(!master.vrrpd_status().host_released);
 
-    let first = master.spawn(&["sh", "-c", "exec vrrpd release --require-successor >/dev/null"]);
+    let first = master.spawn(&["sh", "-c", "exec vrrpd release >/dev/null"]);
     first.wait_for_line("--copy-timeout", TIMEOUT);
     assert!(first.log().contains("% after 1") && first.log().contains("resets the idle"), "{}", first.log());
     assert!(holds(master) && !holds(backup), "{}", pair.logs());
@@ -126,7 +126,7 @@ with listener.accept()[0] as client:
     host.ok("mkdir -p /run/vrrpd");
     let daemon = host.spawn(&["python3", "-IS", "-c", OLD_DAEMON, socket]);
     daemon.wait_for_line("listening", TIMEOUT);
-    let release = host.spawn("vrrpd release --copy-timeout 5s");
+    let release = host.spawn("vrrpd release --force --copy-timeout 5s");
     assert_eq!(release.wait_for_exit(TIMEOUT), 1);
     assert!(release.log().contains("too old for this option; restart it"), "{}", release.log());
 }

@@ -116,7 +116,7 @@ fn assert_interruptions_lose_nothing(addresses: [u8; 2]) {
         assert_eq!(clients.finish(), Losses::default(), "{interruption:?} of {name} for {seconds} s");
 
         if backup.holds_vip() {
-            backup.host.ok("vrrpd release");
+            backup.host.ok("vrrpd release --force");
             master.wait_for_vip(TIMEOUT);
             backup.host.ok("vrrpd resume");
         }

@@ -114,7 +114,7 @@ fn moved_clients_that_never_pause_keep_their_server_in_a_release() {
         entries(backup) == entries(master)
     });
 
-    master.ok("vrrpd release --require-successor");
+    master.ok("vrrpd release");
     assert_eq!(visit(&pair), before);
 }
 
@@ -125,7 +125,7 @@ fn a_former_master_corrects_its_templates_and_keeps_their_connections() {
     let streams = CLIENTS.map(|client| connect(&pair, client));
     let first = visit(&pair);
     wait_for_sync(&pair);
-    former.ok("vrrpd release --require-successor");
+    former.ok("vrrpd release");
     former.ok("vrrpd resume");
     wait_for_sync(&pair);
 

@@ -60,7 +60,7 @@ const WITH_DAEMONS: &[&str] = &[
     "lvs-apply",
     "lvs-apply -n --json",
     "vrrpd resume",
-    "vrrpd release",
+    "vrrpd release --force",
 ];
 
 fn director() -> Director {
@@ -180,7 +180,7 @@ fn ctrl_c_stops_the_calling_script_after_the_cleanup() {
     check_interrupt_rules(host, "tcpcheck resume 10.0.0.2 --wait 1m", "nothing is resumed");
     tcpcheck.stop(5 * SECONDS);
     check_interrupt_rules(host, "ipvsctl drain 10.0.0.1", "stays at weight 0");
-    check_interrupt_rules(host, "vrrpd release --require-successor", "the release is undone");
+    check_interrupt_rules(host, "vrrpd release", "the release is undone");
     host.unplug();
     wait(10 * SECONDS, "the fault", || host.run("vrrpd is-master").stdout == "FAULT\n");
     check_interrupt_rules(host, "vrrpd resume --wait 1m", "V is FAULT");

@@ -98,7 +98,7 @@ fn site_is_healthy_through_a_change_and_failovers() {
     lab.switch().ok(&format!("ip link set {} down", lab.port("d1", "eth0")));
     wait_for_service(&first, &router);
 
-    first.ok("vrrpd release --require-successor");
+    first.ok("vrrpd release");
     wait_for_service(&second, &router);
 
     first.ok("vrrpd resume");

@@ -88,7 +88,7 @@ const FLOATING_IP_FAULTS: &[Fault<'_>] = &[
     // After these restarts, d2 may rightly report flapping.
     fault("d1", "edit 's|#instance|notify_master /bin/false|'; restart_vrrpd", RESTART_VRRP, &[("d1", "notify-failed")]),
     fault("d1", "edit 's|#instance|notify_master /bin/true master|'; restart_vrrpd", RESTART_VRRP, &[("d1", "no-program")]),
-    fault("d2 d1", "vrrpd release", PRINTED, &[("d1", "released")]),
+    fault("d2 d1", "vrrpd release --force", PRINTED, &[("d1", "released")]),
 ];
 
 #[test]

@@ -176,7 +176,7 @@ fn notify_scripts_start_before_a_successor_takes_over() {
     let vrrpd = host.spawn(&format!("vrrpd --config {CONF}"));
     let is_last = |state: &str| events(&host).lines().last() == Some(state);
     wait(20 * SECONDS, "MASTER", || is_last("MASTER"));
-    let _release = host.spawn("vrrpd release");
+    let _release = host.spawn("vrrpd release --force");
     wait(20 * SECONDS, "BACKUP", || is_last("BACKUP"));
     host.ok("vrrpd resume");
     wait(20 * SECONDS, "MASTER again", || is_last("MASTER"));

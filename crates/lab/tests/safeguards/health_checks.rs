@@ -49,7 +49,7 @@ fn master_whose_service_is_deleted_yields() {
     site.wait_for_master(1);
     site.assert_served_by(BOTH_SERVERS);
 
-    let release = second.run("vrrpd release --require-successor");
+    let release = second.run("vrrpd release");
     assert!(release.status == 1 && second.holds(VIP), "{release}");
 }
 

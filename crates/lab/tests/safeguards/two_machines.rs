@@ -31,7 +31,7 @@ fn both_machines_serve_through_a_release() {
     let connections = site.open_connections();
 
     for (old, new) in [(0, 1), (1, 0)] {
-        site.hosts[old].ok("vrrpd release --require-successor");
+        site.hosts[old].ok("vrrpd release");
         assert_both_serve(&site, new);
         site.hosts[old].ok("vrrpd resume");
         assert_both_serve(&site, new);

@@ -115,7 +115,7 @@ fn roll_keeps_its_server_out_through_a_release_and_resumes_it_on_both() {
     roll.wait_for_line("updating 10.0.0.1", 30 * SECONDS);
     pause(5 * SECONDS);
     assert!(second.host.ok("vrrpd status").contains("10.0.0.101: equal"));
-    first.host.ok("vrrpd release --require-successor");
+    first.host.ok("vrrpd release");
     network.expect_servers(&["r2", "r3"]);
     first.host.sh(": >/run/updated");
 

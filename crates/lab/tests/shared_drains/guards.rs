@@ -176,7 +176,7 @@ fn director_that_does_not_share_is_named_in_both_roles_and_stays_as_it_is() {
     old.host.ok("tcpcheck resume 10.0.0.1");
     expect_warning("tcpcheck resume 10.0.0.1", 0);
     expect_warning("tcpcheck roll --settle 0 10.0.0.1 -- true", 0);
-    new.host.ok("vrrpd release --require-successor");
+    new.host.ok("vrrpd release");
     new.host.ok("vrrpd resume");
     expect_warning("tcpcheck drain 10.0.0.1", 0);
     old.host.ok(&format!("{old_commands}{}", evacuation(2)));

@@ -64,7 +64,7 @@ fn with_several_masters_only_the_director_that_sees_all_clients_shares_its_evacu
     }
     assert_eq!(second.host.tcpcheck_status().evacuated, [""; 0]);
 
-    second.host.ok("vrrpd release --require-successor");
+    second.host.ok("vrrpd release");
     for server in [2, 3] {
         first.confirmed(&evacuation(server));
     }

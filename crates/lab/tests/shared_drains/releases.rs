@@ -46,7 +46,7 @@ fn drains_pass_between_releases_in_both_roles_and_survive_an_upgrade() {
         assert_eq!([master.drains(), backup.drains()], [[""; 0]; 2]);
         wait(10 * SECONDS, "the restored sysctl", || backup.host.read(TEMPLATE_SYSCTL) == "0\n");
 
-        master.host.ok("vrrpd release --require-successor");
+        master.host.ok("vrrpd release");
         master.host.ok("vrrpd resume");
     }
 
@@ -82,7 +82,7 @@ fn upgrade(pair: &mut [Director; 2]) {
         backup.daemons = units::DIRECTOR.map(|unit| units::start(&backup.host, unit)).into();
         backup.wait_for_status("shared drains: with");
 
-        pair[1 - index].host.ok("vrrpd release --require-successor");
+        pair[1 - index].host.ok("vrrpd release");
         pair[1 - index].host.ok("vrrpd resume");
     }
 }

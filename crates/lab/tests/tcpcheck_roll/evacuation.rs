@@ -187,7 +187,7 @@ fn loss_of_the_vip_fails_it() {
     let _open = site.idle_connections();
     let evacuation = start_waiting(&site);
 
-    site.director.ok("vrrpd release");
+    site.director.ok("vrrpd release --force");
 
     expect_exit(&evacuation, 1, &["has lost the VIP 10.0.1.100", "stays drained"]);
     expect_sysctls(&site.director, "0\n0\n");
@@ -240,7 +240,7 @@ fn mark_without_udp_flows_keeps_the_server_and_needs_its_vip() {
     let _open = site.on_first_server(|| site.idle_connections());
     let evacuation = start_waiting(&site);
 
-    site.director.ok("vrrpd release");
+    site.director.ok("vrrpd release --force");
     expect_exit(&evacuation, 1, &["has lost the VIP 10.0.1.100"]);
 
     let on_backup = start_waiting(&site);

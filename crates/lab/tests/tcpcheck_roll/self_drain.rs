@@ -139,13 +139,13 @@ fn no_request_is_lost_while_the_master_is_released_and_rebooted() {
     let mut rebooted = None;
     assert_lossless(&client, || {
         let script = first.begin_restart();
-        master.ok("vrrpd release --require-successor");
+        master.ok("vrrpd release");
         master.power_off();
         let (master, _) = rebooted.insert(twin(&lab, 1));
         wait(20 * SECONDS, "the rebooted director has drained the server", || {
             master.ok("ipvsadm -Sn").contains("10.0.0.1:80 -g -w 0")
         });
-        backup.ok("vrrpd release --require-successor");
+        backup.ok("vrrpd release");
         first.finish_restart(&script);
         let script = second.begin_restart();
         second.finish_restart(&script);

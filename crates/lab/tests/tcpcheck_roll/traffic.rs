@@ -124,7 +124,7 @@ fn a_roll_finishes_after_a_release_and_a_failback_despite_vanished_clients() {
     site.client.unplug();
     backup.ok("vrrpd resume --wait 20s");
     let roll = format!("{ROLL} --grace 2s -- true");
-    site.director.ok("vrrpd release --require-successor");
+    site.director.ok("vrrpd release");
     backup.ok(&roll);
     site.director.ok("vrrpd resume");
     site.director.ok("vrrpd is-master --wait 20s");

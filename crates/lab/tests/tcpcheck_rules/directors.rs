@@ -260,7 +260,7 @@ fn release_warns_about_a_difference_and_goes_on() {
 
 #[test]
 fn release_that_requires_a_successor_keeps_a_service_whose_vip_all_others_lack() {
-    const RELEASE: &str = "vrrpd release --require-successor";
+    const RELEASE: &str = "vrrpd release";
     let network = Network::new();
     let (first, second) = (network.host(101), network.host(102));
     configure(&first, "10.0.0.100\n10.0.0.99\n10.0.0.98");
@@ -316,7 +316,7 @@ fn release_that_requires_a_successor_only_warns_about_a_vip_in_another_instance(
         let backup = start(102, "10.0.0.100", &format!("{others}\n10.0.0.99"));
         master.expect(&["10.0.0.102 different vips"]);
 
-        let release = master.host.run("vrrpd release --require-successor");
+        let release = master.host.run("vrrpd release");
         assert!(release.status == 0 && release.stderr.contains("in the VIPs"), "{release}");
         wait(10 * SECONDS, "the VIP on the backup", || backup.host.has_address(interface, "10.0.0.99/32"));
     }
@@ -338,7 +338,7 @@ fn release_that_requires_a_successor_keeps_a_vip_beside_a_silent_network() {
     master.host.ok("ipvsctl -A -t 10.0.0.99:80");
     master.expect(&["10.0.0.102 different table vips"]);
 
-    let refused = master.host.run("vrrpd release --require-successor V");
+    let refused = master.host.run("vrrpd release V");
     assert!(refused.status == 1 && refused.stderr.contains("would take 10.0.0.99;"), "{refused}");
     assert!(master.host.holds("10.0.0.99"));
 }
@@ -369,7 +369,7 @@ fn drain_that_a_reinstallation_has_lost_becomes_a_warning_after_a_minute() {
     for twin in [&rebooted, &other] {
         twin.host.ok("tcpcheck drain 10.0.0.1");
     }
-    rebooted.host.ok("vrrpd release --require-successor");
+    rebooted.host.ok("vrrpd release");
     rebooted.tcpcheck.stop(5 * SECONDS);
     rebooted.vrrpd.stop(5 * SECONDS);
     assert_eq!(rebooted.host.sh("rm -r /run/lvs /run/vrrpd /var/lib/lvs && ipvsadm -C").status, 0);

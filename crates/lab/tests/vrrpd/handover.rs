@@ -103,7 +103,8 @@ fn commands_target_configured_instance_not_leaving_one() {
         instances.iter().map(|i| format!("{} {}", i.vrid, i.state)).collect::<Vec<_>>().join(", ")
     };
     wait(20 * SECONDS, "the new instance to be master", || states() == "51 LEAVING, 52 MASTER");
-    for (command, after) in [("release VI_1", "RELEASED"), ("resume VI_1", "MASTER"), ("release", "RELEASED")]
+    for (command, after) in
+        [("release --force VI_1", "RELEASED"), ("resume VI_1", "MASTER"), ("release --force", "RELEASED")]
     {
         host.ok(&format!("vrrpd {command}"));
         let wanted = format!("51 LEAVING, 52 {after}");
@@ -133,16 +134,16 @@ fn release_that_requires_a_successor_keeps_the_vip_without_one() {
     assert!(!a.ok("vrrpd status").contains("maintenance"));
 
     let releases = || first.log().matches("released by the administrator: priority 0").count();
-    let (before, interrupted) = (releases(), a.spawn("vrrpd release --require-successor"));
+    let (before, interrupted) = (releases(), a.spawn("vrrpd release"));
     wait(20 * SECONDS, "the second release", || releases() > before);
     assert_eq!(interrupted.stop(20 * SECONDS), 1);
     wait(20 * SECONDS, "the VIP to stay", || a.ok("vrrpd status").contains("VI_1: MASTER") && holds(&a));
 
     let _second = b.spawn(VRRPD);
     wait(20 * SECONDS, "a backup", || b.run("vrrpd status").stdout.contains("master     192.168.15.100"));
-    let moved = a.ok("vrrpd release --require-successor");
+    let moved = a.ok("vrrpd release");
     assert!(holds(&b) && a.ok("vrrpd status").contains("VI_1: RELEASED"));
     assert!(moved.contains("VI_1: the new master is 192.168.15.101"), "{moved}");
-    let last = b.ok("vrrpd release");
+    let last = b.ok("vrrpd release --force");
     assert!(!last.contains("master"), "{last}");
 }

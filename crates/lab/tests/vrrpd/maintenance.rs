@@ -26,7 +26,7 @@ fn a_released_host_takes_no_vip_whatever_its_configuration_becomes() {
     let host = router(&(instance("A", 51) + &instance("B", 52)));
     let daemon = host.spawn(VRRPD);
     expect(&host, "A MASTER, B MASTER");
-    host.ok("vrrpd release");
+    host.ok("vrrpd release --force");
     daemon.kill();
     host.write(FILE, &(instance("A", 51).replace("router_id 51", "router_id 5l") + &instance("B", 52)));
     let daemon = host.spawn(VRRPD);
@@ -48,7 +48,7 @@ fn a_sync_group_is_released_as_a_whole_in_every_state() {
     let host = router(&instances);
     let daemon = host.spawn(VRRPD);
     expect(&host, "A MASTER, B MASTER");
-    host.ok("vrrpd release A");
+    host.ok("vrrpd release --force A");
     reload(&host, &grouped);
     expect(&host, "A RELEASED, B RELEASED");
     host.ok("vrrpd resume B");

@@ -96,7 +96,7 @@ fn full_disk_allows_takeover_and_is_logged_once() {
     assert_eq!(daemon.log().matches("No space left").count(), 1, "{}", daemon.log());
     host.ok("rm /run/vrrpd/full");
     daemon.wait_for_line("written again", 5 * SECONDS);
-    host.ok("vrrpd release");
+    host.ok("vrrpd release --force");
     wait(10 * SECONDS, "the VIP to be removed", || !holds(&host));
     host.ok("vrrpd resume");
     wait(10 * SECONDS, "the VIP", || holds(&host));
@@ -140,7 +140,7 @@ fn release_does_not_pass_to_a_later_namespace_of_the_same_number() {
     let start = || host.spawn(&format!("/run/old-linux {VRRPD}"));
     let daemon = start();
     wait(10 * SECONDS, "the VIP", || holds(&host));
-    host.run("/run/old-linux vrrpd release");
+    host.run("/run/old-linux vrrpd release --force");
     daemon.kill();
     let daemon = start();
     daemon.wait_for_line("was released before this start", 10 * SECONDS);
@@ -155,7 +155,7 @@ fn release_survives_reload_restart_and_kill() {
     let host = router(&file(100, ""));
     let daemon = host.spawn(VRRPD);
     wait(10 * SECONDS, "the VIP", || holds(&host));
-    host.ok("vrrpd release VI_1");
+    host.ok("vrrpd release --force VI_1");
     wait(10 * SECONDS, "the VIP to be removed", || !holds(&host));
     // A new VRID makes it a different virtual router.
     host.write("/etc/vrrp.conf", &file(100, "").replace("router_id 51", "router_id 52"));

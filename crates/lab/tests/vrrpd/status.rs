@@ -107,7 +107,7 @@ fn status_watch_follows_changes_and_exits_with_daemon() {
     wait(10 * SECONDS, "the VIP", || holds(&host));
     let watch = host.spawn("vrrpd status --watch");
     watch.wait_for_line("VI_1: MASTER for", 5 * SECONDS);
-    let release = host.run("vrrpd release");
+    let release = host.run("vrrpd release --force");
     assert!(
         release.status == 0
             && release.stderr.contains("VI_1: no other router takes over: 192.168.15.111/32 is on no host"),

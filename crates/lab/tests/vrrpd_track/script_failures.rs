@@ -37,7 +37,7 @@ fn failures_are_reported_with_exit_status_and_stderr() {
     shows("vrrpd status --json", "\"master denied\"");
     shows("vrrpd metrics", "vrrpd_notify_script_failed{subject=\"VI_1\",keyword=\"notify_master\"} 1");
     hides_stderr_from_other_users("vrrpd");
-    host.ok("vrrpd release");
+    host.ok("vrrpd release --force");
     wait(20 * SECONDS, "the next transition to clear the failure", || {
         !host.ok("vrrpd metrics").contains("notify_master")
     });

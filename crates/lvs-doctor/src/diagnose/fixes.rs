@@ -242,7 +242,7 @@ pub(super) fn start(evidence: &Evidence, daemon: &str) -> String {
 /// must keep them.
 pub(super) fn release(instance: &str, repair: &str) -> String {
     format!(
-        "vrrpd release --require-successor {}  # moves the VIP; {repair}, then run vrrpd resume",
+        "vrrpd release {}  # moves the VIP; {repair}, then run vrrpd resume",
         word(instance)
     )
 }

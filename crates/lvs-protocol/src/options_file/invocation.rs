@@ -124,7 +124,7 @@ pub enum QueryError {
          help: finish the upgrade first, on the backup and then on the master:\n  \
          1. undo any edit that is not applied yet, because a restart would load it untested\n  \
          2. correct by hand any error that 'tcpcheck check' or 'vrrpd check' reports\n  \
-         3. if there is another director, run: vrrpd release --require-successor\n  \
+         3. if there is another director, run: vrrpd release\n  \
          4. {restart}\n  \
          5. when 'tcpcheck status' has a result for each real server, run: vrrpd resume\n  \
          6. repeat your edit and this command",
@@ -256,7 +256,7 @@ mod tests {
 help: finish the upgrade first, on the backup and then on the master:
   1. undo any edit that is not applied yet, because a restart would load it untested
   2. correct by hand any error that 'tcpcheck check' or 'vrrpd check' reports
-  3. if there is another director, run: vrrpd release --require-successor
+  3. if there is another director, run: vrrpd release
   4. {restart}
   5. when 'tcpcheck status' has a result for each real server, run: vrrpd resume
   6. repeat your edit and this command"

@@ -33,7 +33,7 @@ To add a VIP, add another --vip there; 'lvs-apply -h' shows all steps.
 Examples:
   vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111
   vrrpd status                         # is this director MASTER or BACKUP?
-  vrrpd release --require-successor    # on the master: fail over
+  vrrpd release                        # on the master: fail over
   vrrpd resume                         # on the same host: become available again";
 
 // The headings of the daemon's options.
@@ -101,14 +101,18 @@ pub(super) enum Subcommands {
     Snmp(SocketArgs),
     /// Fail over: move the VIPs to another host (maintenance mode)
     #[command(
-        after_help = "Run this on the master. It stays out of the election until 'vrrpd resume' or a reboot.\n\n\
-        Example: vrrpd release --require-successor"
+        after_help = "Run this on the master. It stays out of the election until 'vrrpd resume' or a reboot.\n\
+        If no other host takes the VIPs, this one keeps them, and the exit status is 1.\n\n\
+        Example: vrrpd release"
     )]
     Release {
         #[command(flatten)]
         args: InstanceArgs,
-        /// If no other router takes over, keep the VIPs and fail
+        /// Give up the VIPs even if no other host takes them
         #[arg(long)]
+        force: bool,
+        /// Keep the VIPs and fail if no other host takes them (the default)
+        #[arg(long, conflicts_with = "force", hide_short_help = true)]
         require_successor: bool,
         /// Move the VIPs when copying the connections has taken this long; idle ones that the backup lacks are reset
         #[arg(long, value_name = "TIME", value_parser = parse_duration)]

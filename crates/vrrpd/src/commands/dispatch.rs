@@ -54,8 +54,8 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Subcommands::IsMaster { args, quiet, wait }) => is_master::run(&args, quiet, wait),
         Some(Subcommands::Metrics(target)) => client::metrics(&target.socket),
         Some(Subcommands::Snmp(target)) => snmp_pass_persist::serve(&target.socket),
-        Some(Subcommands::Release { args, require_successor, copy_timeout }) => {
-            release::release(&args.target.socket, args.instance.as_deref(), require_successor, copy_timeout)
+        Some(Subcommands::Release { args, force, copy_timeout, .. }) => {
+            release::release(&args.target.socket, args.instance.as_deref(), force, copy_timeout)
         }
         Some(Subcommands::Resume { args, wait }) => finish(run_resume(&args, wait)),
         Some(Subcommands::Garp(args)) => client::execute(&args.target.socket, &Command::Garp(args.instance)),

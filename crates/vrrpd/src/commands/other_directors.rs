@@ -33,7 +33,7 @@ pub(super) fn require_vips_elsewhere(socket: &str, instance: Option<&str>) -> Re
     ensure!(
         lost.is_empty(),
         "nothing is released, because no other director would take {}; configure the same VIPs there and run \
-         'lvs-apply --strict', or omit --require-successor to give up those services",
+         'lvs-apply', or add --force to give up those services",
         lost.join(", ")
     );
     Ok(())

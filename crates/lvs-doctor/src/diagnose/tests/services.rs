@@ -70,7 +70,7 @@ fn master_with_a_failed_script_is_critical_if_its_service_is_gone() {
         "critical [tracker-failed]",
         "nopreempt",
         "/bin/check at f:2",
-        "vrrpd release --require-successor V",
+        "vrrpd release V",
     ] {
         assert!(text.contains(part), "{part}: {text}");
     }

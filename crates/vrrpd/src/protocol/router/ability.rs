@@ -21,7 +21,7 @@ pub(super) const RECOVERY_INTERVALS: u32 = 2;
 /// The time in which another master responds to an advertisement with a lower priority. It is short, because a port that
 /// begins to forward within it lets only the gratuitous ARP through.
 const OBJECTION_TIME: Duration = Duration::from_millis(5);
-/// The time that `vrrpd release --require-successor` gets to undo a release, once it has waited half an interval longer than
+/// The time that `vrrpd release` gets to undo a release, once it has waited half an interval longer than
 /// the skew time.
 const UNDO_TIME: Duration = Duration::from_millis(400);
 
