@@ -219,9 +219,14 @@ impl Router {
         self.state == State::Released || leaves
     }
 
-    /// Returns true if the router has won its own election, so that its sync group may make it master.
+    /// Returns true if the router has won its own election, so that its sync group may make it master. One that is resumed
+    /// during its handover has won until a successor advertises.
     pub fn has_won_election(&self) -> bool {
-        self.election_won || self.state == State::Master
+        match self.state {
+            State::Master => true,
+            State::Leaving => self.rejoin && self.successor.is_none(),
+            _ => self.election_won,
+        }
     }
 
     /// Returns true if the router is backup and has accepted a master since the last reload.
@@ -249,6 +254,9 @@ impl Router {
             Input::GiveWay if self.state == State::Master => self.give_way(now, out),
             Input::Reached if self.state == State::Master => self.reassert_master(now, out),
             Input::GroupMaster if self.state == State::Backup => self.become_master(Cause::Group, now, out),
+            Input::GroupMaster if self.state == State::Leaving => {
+                self.become_master(Cause::Resumed, now, out);
+            }
             Input::GroupBackup if self.state == State::Master => self.follow_group(now, out),
             Input::DeferPreemption => self.defer_preemption(now),
             Input::PreemptWithin(time) => self.preempt_by(now + time),

@@ -110,11 +110,14 @@ pub fn faults(members: &[Member]) -> Vec<GroupCommand> {
     members.iter().map(|m| GroupCommand::Fault(count > usize::from(m.faulty))).collect()
 }
 
-/// Returns the backup members that must become master now. The list is empty until all have won their election.
+/// Returns the members that must become master now. The list is empty until all have won their election.
+///
+/// A group that is resumed during its handover keeps its VIPs only if it still has all of them.
 pub fn masters(members: &[Member]) -> Vec<usize> {
-    let all = members.iter().all(|m| m.election_won && matches!(m.state, State::Backup | State::Master));
-    let backup = members.iter().enumerate().filter(|(_, m)| m.state == State::Backup);
-    if all { backup.map(|(i, _)| i).collect() } else { Vec::new() }
+    let have_won_as = |states: &[State]| members.iter().all(|m| m.election_won && states.contains(&m.state));
+    let all = have_won_as(&[State::Backup, State::Master]) || have_won_as(&[State::Leaving]);
+    let waiting = members.iter().enumerate().filter(|(_, m)| m.state != State::Master);
+    if all { waiting.map(|(i, _)| i).collect() } else { Vec::new() }
 }
 
 /// Returns the state that all members share, or `None` if their states differ.

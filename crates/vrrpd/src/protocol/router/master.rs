@@ -138,8 +138,8 @@ impl Router {
         self.timers.advert = Some(now + self.params.advert_interval);
     }
 
-    /// Handles `resume` during a handover by becoming master again. A sync group member completes the handover first,
-    /// because another router may already have taken over other members.
+    /// Handles `resume` during a handover by becoming master again. A sync group member leaves that to its
+    /// group, because another router may already have taken over other members.
     pub(super) fn resume_while_leaving(&mut self, now: Time, out: &mut Vec<Action>) {
         if self.params.in_sync_group {
             self.rejoin = true;
