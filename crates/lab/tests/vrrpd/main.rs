@@ -20,6 +20,7 @@ mod notifications;
 mod realtime;
 mod reconcile;
 mod record;
+mod release;
 mod reload;
 mod reload_instances;
 mod route_forms;
