@@ -5,7 +5,7 @@ use std::io;
 use std::process::ExitCode;
 
 use clap::error::ContextKind;
-use clap::{ArgGroup, CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 use lvs_core::runtime::cli::{CompletionsArgs, parse};
 use lvs_core::sys::output::print_error;
 use lvs_protocol::help::MAX_COLUMNS;
@@ -21,7 +21,7 @@ Exit status: 0 applied or unchanged, 1 refused or not healthy, 2 invalid command
 Examples, for each director, beginning with the backup:
   lvs-apply --edit                  # edit, test and apply the rules
   lvs-apply --rules new-rules       # the same from a script
-  lvs-apply --strict                # after you edit a keepalived.conf in place
+  lvs-apply                         # after you edit a keepalived.conf in place
 
 To add a VIP, run this on each real server:
   rs-prep up 192.168.15.112
@@ -37,7 +37,6 @@ and these options:
 #[derive(Debug, Parser)]
 #[command(name = TOOL, version, max_term_width = MAX_COLUMNS, args_conflicts_with_subcommands = true)]
 #[command(after_help = EXAMPLES)]
-#[command(group = ArgGroup::new("strictly").args(["strict", "edit", "rules", "options"]).multiple(true))]
 struct Cli {
     #[command(flatten)]
     sources: Sources,
@@ -46,6 +45,9 @@ struct Cli {
     /// Print one JSON object
     #[arg(long)]
     json: bool,
+    /// Has no effect, because every run is strict
+    #[arg(long, hide_short_help = true)]
+    strict: bool,
     #[command(subcommand)]
     command: Option<Command>,
 }

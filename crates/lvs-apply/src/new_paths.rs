@@ -34,7 +34,6 @@ impl ConfiguredPath<'_> {
 #[derive(Default)]
 pub(crate) struct Today {
     targets: BTreeSet<Target>,
-    vips: BTreeSet<IpAddr>,
     /// The VIP and the server of each path with direct routing.
     direct: BTreeSet<(IpAddr, IpAddr)>,
     by_target: BTreeMap<(Method, Target), Path>,
@@ -47,7 +46,6 @@ impl Today {
     fn add(&mut self, path: Path, director: &Director) {
         let (vip, server) = (path.target.address.ip(), path.server.ip());
         self.targets.insert(path.target);
-        self.vips.insert(vip);
         if path.method == Method::Direct {
             self.direct.insert((vip, server));
         }
@@ -62,10 +60,6 @@ impl Today {
 
     pub(crate) fn serves_target(&self, path: &Path) -> bool {
         self.targets.contains(&path.target)
-    }
-
-    pub(crate) fn serves_vip(&self, path: &Path) -> bool {
-        self.vips.contains(&path.target.address.ip())
     }
 
     /// Returns true if the server of `path` gets clients of its VIP by direct routing, on any port.

@@ -52,7 +52,12 @@ impl Next {
             (_, Status::Passed | Status::Unchanged) if mode.dry_run && mode.has_editor => Self::Proceed,
             (
                 _,
-                Status::Passed | Status::Unchanged | Status::Applied | Status::Unhealthy | Status::Refused,
+                Status::Passed
+                | Status::Unchanged
+                | Status::Applied
+                | Status::Installed
+                | Status::Unhealthy
+                | Status::Refused,
             ) => Self::Done,
         }
     }
@@ -74,7 +79,7 @@ impl Next {
             (Self::StartOver, _) => format!("repeat your change on the new file: {edit}"),
             (Self::Confirm, Some(apply)) => format!("if this is what you meant: {apply} --yes"),
             (Self::Confirm, None) if mode.has_editor => {
-                "to apply the installed files: lvs-apply --strict --yes".to_owned()
+                "to apply the installed files: lvs-apply --yes".to_owned()
             }
             (Self::Confirm, None) => "if this is what you meant, add --yes".to_owned(),
             (Self::Correct, Some(apply)) => format!("once that is corrected: {apply}{yes}"),
@@ -93,7 +98,6 @@ mod tests {
     use crate::verdicts::{membership, unused_checks};
 
     const EDIT: Mode = Mode {
-        strict: true,
         yes: false,
         dry_run: false,
         force: false,

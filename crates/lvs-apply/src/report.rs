@@ -28,7 +28,9 @@ pub(crate) enum Status {
     /// The tests of a dry run have passed.
     Passed,
     Applied,
-    /// With `--strict`, the daemons run the files, but the diagnosis has failed.
+    /// A new director has its files, and its daemons can be started.
+    Installed,
+    /// The daemons run the files, but the diagnosis has failed.
     Unhealthy,
     /// A test has failed, or a daemon must be started or restarted.
     Refused,
@@ -42,7 +44,7 @@ pub(crate) enum Status {
 impl Status {
     pub(crate) fn exit_status(self) -> u8 {
         match self {
-            Self::Unchanged | Self::Passed | Self::Applied => 0,
+            Self::Unchanged | Self::Passed | Self::Applied | Self::Installed => 0,
             Self::Unhealthy | Self::Refused | Self::Failed => 1,
             Self::Invalid => 2,
         }
@@ -60,7 +62,7 @@ pub(crate) struct Report {
     pub obstacles: Vec<Obstacle>,
     pub warnings: Vec<String>,
     pub errors: Vec<String>,
-    /// What `--strict` concludes from lvs-doctor.
+    /// What the run concludes from lvs-doctor.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub diagnosis: Vec<Verdict>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -120,6 +122,11 @@ impl Report {
         self.is_not_restored =
             matches!(result, Err(CommandError::Candidate(CandidateError::NotRestored { .. })));
         self.errors.extend(result.as_ref().err().map(ToString::to_string));
+    }
+
+    /// Returns true if files were installed, and none of them has replaced one.
+    pub(crate) fn is_first_installation(&self) -> bool {
+        !self.installed.is_empty() && self.undo.is_none()
     }
 
     pub(crate) fn has_failed_test(&self) -> bool {
@@ -211,6 +218,7 @@ impl Report {
             Status::Unchanged => "Nothing has changed.\n",
             Status::Passed => "No test has failed; nothing was applied (dry run).\n",
             Status::Applied => "Applied.\n",
+            Status::Installed => "The change takes effect with the step above.\n",
             Status::Unhealthy if self.changed => {
                 "The change IS APPLIED on this director. Do not go on to the other one: first repair this, or undo the edit and apply that.\n"
             }
@@ -219,12 +227,13 @@ impl Report {
                  If the problem is older than your edit, --force accepts it.\n"
             }
             Status::Refused if self.lacks_only_confirmation() => {
-                "Nothing was applied. If this is what you meant, add --yes. Otherwise correct the files before the next start.\n"
+                "Nothing was applied. If this is what you meant, add --yes or --force. Otherwise correct the files before the next start.\n"
             }
             Status::Refused if self.has_failed_test() => {
-                "Nothing was applied. Correct the files or the servers before the next start, which would load this change.\n"
+                "Nothing was applied. Correct the files or the servers before the next start, which would load this change.\n\
+                 If the tests are wrong, --force overrides them.\n"
             }
-            Status::Refused => "Nothing was applied. Run lvs-apply --strict after the step above.\n",
+            Status::Refused => "Nothing was applied. Run lvs-apply after the step above.\n",
             Status::Invalid => "Nothing was applied. Correct the files before the next start.\n",
             Status::Failed if self.changed => {
                 "The change may be applied in part; 'lvs-apply -n' shows what is left.\n"

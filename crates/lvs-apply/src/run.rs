@@ -73,7 +73,7 @@ pub(crate) fn on_candidates(sources: &Sources, mode: Mode, format: Format) -> Re
         }
     };
 
-    let mode = Mode { strict: true, origin: candidates.origin(), has_editor: sources.is_edit(), ..mode };
+    let mode = Mode { origin: candidates.origin(), has_editor: sources.is_edit(), ..mode };
     if candidates.are_originals() {
         // After an interruption, this is how the admin finds the change.
         format.remark(&format!("Working on a copy: {}", listed(&candidates)));

@@ -1,4 +1,4 @@
-//! The steps of a run: test the changes, install and apply them, and with `--strict` diagnose the result.
+//! The steps of a run: test the changes, install and apply them, and diagnose the result.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -13,6 +13,7 @@ use lvs_core::sys::process::deployment::Deployment;
 use lvs_protocol::checksums::Part;
 use lvs_protocol::doctor::Report as Diagnosis;
 use lvs_protocol::options_file::vrrpd_socket_name;
+use lvs_protocol::tcpcheck;
 use lvs_protocol::vrrpd::Report as VrrpStatus;
 
 use crate::candidates::{self, Candidates, Installation};
@@ -31,7 +32,7 @@ const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(10);
 const CONFIRMATION_INTERVAL: Duration = Duration::from_millis(200);
 /// The shortest wait between the reload and the second diagnosis.
 const MIN_SETTLING_TIME: Duration = Duration::from_secs(5);
-/// The first diagnosis and that wait share this time. lvs-doctor takes up to 5 s, so `--strict` adds at most 15 s.
+/// The first diagnosis and that wait share this time. lvs-doctor takes up to 5 s, so the diagnosis adds at most 15 s.
 const MAX_TIME_BEFORE_SECOND_DIAGNOSIS: Duration = Duration::from_secs(10);
 
 /// What the tests were about.
@@ -64,10 +65,15 @@ impl Tested<'_> {
             && (self.candidates.is_some_and(Candidates::has_rules) || !unsaved_edits::survive_reload())
     }
 
+    /// Returns true if neither daemon runs.
+    fn is_stopped(&self) -> bool {
+        !self.director.services.is_running && !self.director.vips.is_running
+    }
+
     /// Returns true if both daemons are configured, and neither runs.
     fn awaits_both_daemons(&self) -> bool {
         let Director { services, vips, .. } = &self.director;
-        !services.is_running && !vips.is_running && services.obstacle.is_some() && vips.obstacle.is_some()
+        self.is_stopped() && services.obstacle.is_some() && vips.obstacle.is_some()
     }
 
     /// Returns true if the admin has left the editor without a change.
@@ -96,16 +102,16 @@ pub(crate) fn test<'a>(
     }
 
     if report.changes.is_empty() {
-        if !services.is_running && !vips.is_running {
+        if tested.is_stopped() {
             return Err(CommandError::NoDirector);
         }
         return Ok(tested);
     }
     report.obstacles = services.obstacle.iter().chain(&vips.obstacle).cloned().collect();
     report.warnings.extend(merge(&services.warnings, &vips.warnings));
-    // A plain run leaves these to the reload, which applies the valid part under the `keepalived` command.
+    // A forced run leaves these to the reload, which applies the valid part under the `keepalived` command.
     let rejections = merge(&services.rejections, &vips.rejections);
-    if !rejections.is_empty() && (mode.dry_run || mode.strict && !mode.force) {
+    if !rejections.is_empty() && !mode.force {
         return Err(CommandError::Rejected(rejections));
     }
 
@@ -161,14 +167,16 @@ pub(crate) fn finish(tested: &Tested<'_>, mode: Mode, report: &mut Report) -> Re
     }
 
     match status {
-        Some(Status::Unchanged) if mode.strict && !mode.dry_run && !tested.is_unedited(mode) => {
+        Some(Status::Unchanged) if !mode.dry_run && !tested.is_unedited(mode) => {
             report.diagnosis = diagnosis::evaluate_unchanged(&tested.director, &diagnose()?, mode);
             Ok(Status::Unchanged)
         }
         Some(Status::Passed) => check_files(tested).map(|()| Status::Passed),
+        Some(Status::Refused) if report.is_first_installation() && tested.is_stopped() => {
+            Ok(Status::Installed)
+        }
         Some(status) => Ok(status),
-        None if mode.strict => apply_and_diagnose(tested, report).map(|()| Status::Applied),
-        None => apply(tested, report).map(|()| Status::Applied),
+        None => apply_and_diagnose(tested, report).map(|()| Status::Applied),
     }
 }
 
@@ -195,9 +203,9 @@ fn install<'a>(tested: &Tested<'a>, report: &mut Report) -> Result<Option<Instal
     let installation = Installation::perform(candidates)?;
     (report.installed, report.undo) = (installation.paths(), installation.undo_command());
 
-    let is_first = !report.installed.is_empty() && report.undo.is_none();
-    report.needs_units_enabled =
-        is_first && tested.awaits_both_daemons() && Deployment::detect() == Deployment::SeparateUnits;
+    report.needs_units_enabled = report.is_first_installation()
+        && tested.awaits_both_daemons()
+        && Deployment::detect() == Deployment::SeparateUnits;
     Ok(Some(installation))
 }
 
@@ -206,6 +214,7 @@ fn apply_and_diagnose(tested: &Tested<'_>, report: &mut Report) -> Result<(), Co
     let before = diagnose()?;
     let available = MAX_TIME_BEFORE_SECOND_DIAGNOSIS.saturating_sub(clock::now() - start);
     apply(tested, report)?;
+    start_changed_checks();
     let needed = tested.director.vips.settling_time;
     let pause = needed.min(available).max(MIN_SETTLING_TIME);
     report.diagnosis = match sleep(pause).and_then(|()| diagnose()) {
@@ -219,6 +228,14 @@ fn apply_and_diagnose(tested: &Tested<'_>, report: &mut Report) -> Result<(), Co
         report.differing_directors = differing_directors();
     }
     Ok(())
+}
+
+/// Makes the new checks run within a second, so that the diagnosis sees their results.
+fn start_changed_checks() {
+    for daemon in tcpcheck::Client::all(CONFIRMATION_TIMEOUT) {
+        // The diagnosis reports a daemon that does not respond.
+        _ = daemon.send(&tcpcheck::Request::SkipWarmup);
+    }
 }
 
 /// Returns the directors that vrrpd has found to differ from this one in more than their drains.

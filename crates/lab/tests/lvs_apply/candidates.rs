@@ -3,7 +3,6 @@
 use lab::fixtures::readme_setup::RULES_FILE;
 use lab::fixtures::units::OPTIONS_FILE;
 use lab::{Host, SECONDS, wait};
-use serde_json::Value;
 
 use crate::cluster::Cluster;
 use crate::files::{
@@ -21,42 +20,34 @@ fn copy_both(host: &Host, from: Paths, to: Paths) {
     }
 }
 
-fn status_of(host: &Host, options: &str) -> Value {
-    let output = host.run(&format!("lvs-apply --json --yes {options}"));
-    serde_json::from_str::<Value>(&output.stdout).expect("a report")["status"].clone()
-}
-
 /// Takes the edited files out of /etc, and gives them to the new forms. Afterwards, /etc has them again.
 ///
-/// Returns `None` if the caller must still do its own run, because `status` holds only without `--strict`.
+/// Returns `None` if the caller must still do its own run.
 #[track_caller]
 pub(crate) fn repeat_run(host: &Host, options: &str, status: &str) -> Option<Run> {
     if status == "unchanged" || host.try_read(RULES_FILE).is_none() {
         return None;
     }
 
-    let strict_status = (status == "passed").then(|| status_of(host, "--strict -n"));
+    // Candidates need more confirmations, so each run has that option.
+    let options = options.replace("--yes", "");
     copy_both(host, INSTALLED, CANDIDATES);
     copy_both(host, BOOT_FILES, INSTALLED);
 
     let run =
-        || with_status(host.run(&format!("lvs-apply --json --yes {BOTH_CANDIDATES} {options}")), status);
+        || with_status(host.run(&format!("lvs-apply --json {BOTH_CANDIDATES} --yes {options}")), status);
     if status == "applied" {
         let run = run();
         assert_eq!(read_both(host, INSTALLED), read_both(host, CANDIDATES));
         return Some(run);
     }
 
-    let run = leaves_etc_alone(host, || {
-        let Some(expected) = strict_status else { return Some(run()) };
-        assert_eq!(status_of(host, &format!("{BOTH_CANDIDATES} -n")), expected);
-        None
-    });
+    let run = leaves_etc_alone(host, run);
     copy_both(host, CANDIDATES, INSTALLED);
-    run
+    Some(run)
 }
 
-/// The first of the skipped tests has no working NAT, which `--strict` refuses too. The others use a keepalived.conf.
+/// The first of the skipped tests needs a kernel with iptables. The others use a keepalived.conf.
 #[test]
 fn every_correct_change_passes() {
     let skipped = ["nat_firewall_marks", "drop_in", "tests_that_cannot_run", "active_active"];
@@ -143,7 +134,7 @@ fn host_with_a_keepalived_conf_is_refused() {
 
         for form in ["--edit", "--rules /run/new-rules", BOTH_CANDIDATES] {
             let run = leaves_etc_alone(host, || cluster.leaves_alone(form, "failed"));
-            run.lists("errors", &["keepalived.conf", "lvs-apply --strict"]);
+            run.lists("errors", &["keepalived.conf", "run 'lvs-apply'"]);
         }
     }
 }

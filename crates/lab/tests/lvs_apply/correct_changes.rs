@@ -8,7 +8,7 @@ use lvs_core::sys::clock;
 
 use crate::cluster::{Cluster, connect};
 use crate::files::{BOOT_FILES, Files, NEW_VIP, Setup, VIP, append, edit};
-use crate::run::{apply_twice, lvs_apply};
+use crate::run::{apply_twice, confirm_twice, lvs_apply};
 use crate::web_server::{Condition, WebServer};
 
 fn add_vips_in_both_orders(setup: Setup) {
@@ -99,6 +99,7 @@ fn timeouts_during_a_peak_are_a_note() {
         server.set(Condition::Overloaded);
     }
     cluster.wait_for_servers("timeouts", |server| server.checks.iter().any(|check| check.failed > 0));
+    wait(60 * SECONDS, "the peak", || cluster.server_states().iter().any(|server| !server.up));
     let host = &cluster.master.host;
     cluster.files.with_health_page("/ready").write(host);
     cluster.leaves_alone("-n", "passed").has_test("note", "checks", "timed out lately");
@@ -131,6 +132,8 @@ fn nat_firewall_marks_and_proxy_arp_pass() {
     let cluster = Cluster::running(Setup::Recommended);
     let host = &cluster.master.host;
     let _router = start_proxy_arp_router(&cluster);
+    host.write("/proc/sys/net/ipv4/ip_forward", "1");
+    host.ok("iptables -t mangle -A PREROUTING -d 10.0.0.111 -p tcp --dport 80 -j MARK --set-mark 7");
     for rules in [
         "-A -t 10.0.0.112:80 -s rr\n-a -t 10.0.0.112:80 -r 10.0.0.1:80 -m\n",
         "-A -f 7 -s rr\n-a -f 7 -r 10.0.0.1:80 -g\n",
@@ -139,7 +142,7 @@ fn nat_firewall_marks_and_proxy_arp_pass() {
         append(host, RULES_FILE, rules);
         apply_twice(host).has_test("ok", "vip-unused", "no other host has 10.0.0.112");
         cluster.files.write(host);
-        lvs_apply(host, "", "applied").lists("changes", &["removed", "VIP 10.0.0.112"]);
+        confirm_twice(host).lists("changes", &["removed", "VIP 10.0.0.112"]);
     }
 }
 
@@ -158,8 +161,14 @@ fn tests_that_cannot_run_are_notes() {
         server.host.ok("ip rule add from 10.0.0.96/27 to 10.0.0.100 blackhole");
     }
     cluster.files.with_new_site().write(host);
-    apply_twice(host).has_test("note", "vip-on-servers", "does not work for today's VIPs either");
+    lvs_apply(host, "", "applied").has_test(
+        "note",
+        "vip-on-servers",
+        "does not work for today's VIPs either",
+    );
     cluster.wait_for_service(NEW_VIP);
+    // Without a change, nothing tells such a firewall from a missing VIP.
+    lvs_apply(host, "--force", "unchanged").lists("diagnosis", &["vip-missing"]);
 }
 
 #[test]
@@ -168,6 +177,7 @@ fn director_without_vrrpd_passes() {
     let host = &cluster.master.host;
     edit(host, OPTIONS_FILE, "VRRPD_OPTIONS", "#VRRPD_OPTIONS");
     edit(host, BOOT_FILES[1], "VRRPD_OPTIONS", "#VRRPD_OPTIONS");
+    host.ok("ip address add 10.0.0.111/32 dev ens192");
     let _tcpcheck = units::start(host, "tcpcheck");
     edit(host, RULES_FILE, "-w 1", "-w 2");
     apply_twice(host).lists("changes", &["weight 1 to 2"]);
@@ -188,6 +198,7 @@ fn active_active_director_needs_no_vrrpd_for_its_connection_sync() {
         units::write_options(host, "--announce=vip0", "");
         let daemon = host.spawn(&command);
         daemon.wait_for_line("watching 1 service", 30 * SECONDS);
+        cluster.wait_for_servers("the first checks", |server| server.up);
         lvs_apply(host, "", "unchanged");
         edit(host, FILE, "HTTP_GET {", "weight 2\nHTTP_GET {");
         apply_twice(host).lists("changes", &["weight 1 to 2"]);
@@ -213,7 +224,7 @@ fn drop_in_gains_and_loses_its_checker() {
     });
     cluster.wait_for_service(NEW_VIP);
     cluster.files.write(host);
-    apply_twice(host);
+    confirm_twice(host);
 }
 
 #[test]
@@ -228,9 +239,11 @@ fn drop_in_keeps_the_errors_that_its_reload_accepts() {
     apply_twice(host).lists("warnings", &["10.0.0.300"]);
 
     edit(host, FILE, "connect_timeout 1\n}\n", "connect_timeout 1\n");
-    let output = host.run("lvs-apply");
-    assert!(output.status == 1 && output.stderr.contains("missing-brace"), "{output}");
-    assert_eq!(cluster.server_states().len(), 2);
+    for command in ["lvs-apply", "lvs-apply --force"] {
+        let output = host.run(command);
+        assert!(output.status == 1 && output.stderr.contains("missing-brace"), "{output}");
+        assert_eq!(cluster.server_states().len(), 2);
+    }
 }
 
 #[test]

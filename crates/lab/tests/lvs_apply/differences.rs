@@ -26,13 +26,13 @@ fn settings_are_named_beside_each_other() {
         "service 10.0.0.111:80: persistence off to 60 s",
         "service 10.0.0.111:80: sorry server none to 127.0.0.1:80 by direct routing",
     ];
-    let run = cluster.leaves_alone("-n", "passed");
+    let run = cluster.leaves_alone("-n --yes", "passed");
     assert_eq!(run.has_test("note", "not-tested", "the new scheduler").changes(), named);
 
     edit(host, FILE, "nopreempt", "nopreempt\ngarp_master_delay 7");
     edit(host, FILE, "delay_loop 1", "delay_loop 1\nquorum 2");
     edit(host, FILE, "HTTP_GET {", "uthreshold 9\nHTTP_GET {");
-    let run = cluster.leaves_alone("-n", "passed");
+    let run = cluster.leaves_alone("-n --yes", "passed");
     for subject in ["instance VI_1", "service 10.0.0.111:80", "server 10.0.0.1:80"] {
         let text = format!("other settings of {subject}");
         run.lists("changes", &[&text]).has_test("note", "not-tested", &text);
@@ -52,9 +52,9 @@ fn options_and_unsaved_edits_are_shown() {
     wait(10 * SECONDS, "the unsaved edit", || host.tcpcheck_status().unsaved_changes == Some(1));
     assert_eq!(lvs_apply(host, "", "unchanged").changes(), [""; 0]);
     let text = host.ok("lvs-apply");
-    assert!(text.starts_with("Nothing has changed.\n") && text.contains("-r 10.0.0.2:80"), "{text}");
+    assert!(text.contains("Nothing has changed.\n") && text.contains("-r 10.0.0.2:80"), "{text}");
     host.ok(text.split_once("to drop them: ").expect("a command").1.trim());
-    assert_eq!(host.ok("lvs-apply"), "Nothing has changed.\n");
+    assert!(host.ok("lvs-apply").ends_with("\nNothing has changed.\n"));
 
     // Dropping an edit applies no other change.
     host.ok("ipvsctl -d -t 10.0.0.111:80 -r 10.0.0.2:80");
@@ -102,7 +102,7 @@ fn dry_run_fails_if_the_reload_would() {
     ] {
         let cluster = Cluster::running(setup);
         edit(&cluster.master.host, path, old, new);
-        for options in ["-n", "--strict --yes"] {
+        for options in ["-n", "--yes"] {
             cluster.leaves_alone(options, "failed").lists("errors", &["the reload would fail", error]);
         }
         assert_eq!(cluster.master.host.run("vrrpd reload --all").status, 1);
@@ -133,7 +133,7 @@ fn open_connections_and_an_old_drain_are_named_with_their_commands() {
     let one_per_server = [connect(), connect()];
 
     cluster.files.with_servers(&[2]).write(host);
-    let run = lvs_apply(host, "--strict -n", "passed");
+    let run = lvs_apply(host, "-n", "passed");
     run.has_test("note", "removal", "deleting 10.0.0.1:80 breaks 1 open connection");
     drop(one_per_server);
     // The evacuation waits until the entry of the closed connection has expired.
@@ -152,7 +152,7 @@ fn open_connections_and_an_old_drain_are_named_with_their_commands() {
 fn removed_connection_sync_is_named() {
     let cluster = Cluster::running(Setup::Recommended);
     edit(&cluster.master.host, OPTIONS_FILE, "--vrid 51", "--vrid 51 --no-sync-connections");
-    let run = cluster.leaves_alone("--strict -n", "passed");
+    let run = cluster.leaves_alone("-n", "passed");
     run.lists("changes", &["removed", "connection sync"]).has_test("note", "removal", "connection sync");
 }
 
@@ -165,7 +165,7 @@ fn dropping_the_options_that_are_defaults_removes_no_safeguard() {
     cluster.start();
 
     cluster.files.write(host);
-    let run = lvs_apply(host, "--strict -n", "passed");
+    let run = lvs_apply(host, "-n", "passed");
 
     let is_false = |change: &&str| change.contains("connection sync") || change.contains("on to off");
     assert!(!run.changes().iter().any(is_false), "{:?}", run.changes());

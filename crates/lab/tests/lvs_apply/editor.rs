@@ -6,7 +6,9 @@ use lab::fixtures::units::OPTIONS_FILE;
 use lab::{Host, Output, SECONDS, wait};
 
 use crate::cluster::Cluster;
-use crate::files::{CANDIDATES, Files, INSTALLED, NEW_VIP, Setup, edit, leaves_etc_alone, read_both};
+use crate::files::{
+    BOTH_CANDIDATES, CANDIDATES, Files, INSTALLED, NEW_VIP, Setup, edit, leaves_etc_alone, read_both,
+};
 use crate::run::{Run, lvs_apply, with_status};
 
 pub(crate) const NEW_WEIGHT: &str = r#"sed -i 's/-w 1/-w 2/' "$1""#;
@@ -73,12 +75,32 @@ fn new_director_gets_the_readmes_files_as_templates_and_then_its_commands() {
     host.script("/run/editor", &format!(r#"sed -Ei 's/^#([^ ])/\1/; {to_this_site}; s/https/http/' "$@""#));
     host.ok("mkdir -p /run/systemd/system");
     let output = host.run(&format!("{EDIT} both"));
+    assert_eq!(output.status, 0, "{output}");
     let advised = output.stdout.lines().map(str::trim).filter(|line| line.starts_with("systemctl"));
     assert!(advised.eq(readme.lines().filter(|line| line.starts_with("systemctl"))), "{output}");
 
     host.ok("rmdir /run/systemd/system");
     cluster.start();
-    lvs_apply(host, "--strict", "unchanged");
+    lvs_apply(host, "", "unchanged");
+}
+
+#[test]
+fn only_the_first_installation_succeeds_without_the_daemons() {
+    let cluster = Cluster::boot(Files::new(Setup::Recommended));
+    let host = &cluster.master.host;
+    host.ok(&format!("rm -r /etc/lvs {OPTIONS_FILE}"));
+    let install = |files: &Files, status| {
+        files.write_to(host, CANDIDATES);
+        lvs_apply(host, BOTH_CANDIDATES, status)
+    };
+
+    install(&cluster.files.with_health_page("/helthz"), "refused");
+    assert_eq!(host.try_read(OPTIONS_FILE), None);
+
+    install(&cluster.files, "installed").lists("obstacles", &["tcpcheck is not running"]);
+    assert_eq!(read_both(host, INSTALLED), read_both(host, CANDIDATES));
+
+    install(&cluster.files.with_health_page("/ready"), "refused");
 }
 
 #[test]

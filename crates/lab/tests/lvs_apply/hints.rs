@@ -110,7 +110,7 @@ fn unsaved_edit_is_kept_without_losing_the_comments() {
 
     paste(host, &hint(&host.run("lvs-apply"), "to keep them"));
 
-    assert_eq!(host.ok("lvs-apply"), "Nothing has changed.\n");
+    assert!(host.ok("lvs-apply").ends_with("\nNothing has changed.\n"));
     assert!(host.read(RULES_FILE).contains("# web") && host.ok("ipvsctl -Sn").contains("-w 5"));
 }
 

@@ -97,7 +97,8 @@ fn sigkill_at_any_step_leaves_a_state_that_the_next_run_explains() {
     host.ok(command.unwrap_or_else(|| panic!("no missing step: {output}")));
 
     assert_eq!(read_both(host, INSTALLED), new);
-    assert_eq!(host.ok("lvs-apply"), "Nothing has changed.\n");
+    let text = host.ok("lvs-apply");
+    assert!(text.starts_with("Diagnosis\n") && text.ends_with("\nNothing has changed.\n"), "{text}");
 }
 
 #[test]

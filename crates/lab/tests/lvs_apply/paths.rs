@@ -40,8 +40,7 @@ fn unprepared_server_is_refused_and_attracts_no_client() {
         cluster.leaves_alone("-n", "refused").has_test("failed", PATH, "rs-prep up 10.0.0.111");
         // Only the explicit probe keeps such a server out from the start.
         edit(&cluster.master.host, OPTIONS_FILE, "--rules", "--via vip --rules");
-        cluster.leaves_alone("-n", "passed").has_test("note", PATH, "rs-prep up 10.0.0.111");
-        cluster.leaves_alone("--strict --yes", "refused").has_test("failed", PATH, "rs-prep up 10.0.0.111");
+        cluster.leaves_alone("--yes", "refused").has_test("failed", PATH, "rs-prep up 10.0.0.111");
     });
     cluster.servers[2].host.ok("ip address add 10.0.0.111/32 dev lo");
     cluster.servers[2].host.ok("ip neighbor flush all");
@@ -65,8 +64,7 @@ fn application_must_listen_on_the_vip() {
         FILE,
         &format!("virtual_server 10.0.0.111 81 {{\nlb_kind DR\nprotocol TCP\n{}}}\n", block(81)),
     );
-    cluster.leaves_alone("-n", "passed").has_test("note", PATH, "RIP only");
-    cluster.leaves_alone("--strict --yes", "refused").has_test("failed", PATH, "RIP only");
+    cluster.leaves_alone("--yes", "refused").has_test("failed", PATH, "RIP only");
 
     cluster.files.write(host);
     edit(host, FILE, "real_server", &(block(80) + "real_server"));
@@ -81,8 +79,8 @@ fn firewall_must_set_a_new_mark() {
         return lab::skip("this kernel lacks iptables");
     }
     host.write(RULES_FILE, "-A -f 80 -s rr\n-a -f 80 -r 10.0.0.1 -g\n");
-    let run = cluster.leaves_alone("--strict --yes", "refused");
+    let run = cluster.leaves_alone("--yes", "refused");
     run.has_test("failed", "mark", "no firewall rule").has_test("note", "server-state", "it has no check");
     host.ok("iptables-legacy -t mangle -A PREROUTING -d 10.0.0.111 -p tcp --dport 80 -j MARK --set-mark 80");
-    cluster.leaves_alone("-n --strict --yes", "passed").has_test("ok", "mark", "sets mark 80");
+    cluster.leaves_alone("-n --yes", "passed").has_test("ok", "mark", "sets mark 80");
 }

@@ -64,9 +64,9 @@ fn reports_are_compatible() {
     compare(host, "", "invalid");
 
     cluster.files.with_health_page("/helthz").write(host);
-    compare(host, "", "refused-checks");
+    compare(host, "--strict --yes", "refused-checks");
     cluster.files.with_vips(&[1]).write(host);
-    compare(host, "", "refused-vip");
+    compare(host, "--strict --yes", "refused-vip");
     cluster.files.with_new_site().write(host);
     compare(host, "", "refused-servers");
 

@@ -8,9 +8,6 @@ use serde_json::Value;
 
 use crate::candidates;
 
-/// If this variable is set, [`lvs_apply`] adds `--strict --yes` to each run that applies a change.
-pub(crate) const STRICT_VARIABLE: &str = "LVS_LAB_APPLY_STRICTLY";
-
 pub(crate) struct Run {
     output: Output,
     json: Value,
@@ -25,9 +22,7 @@ pub(crate) fn lvs_apply(host: &Host, options: &str, status: &str) -> Run {
         }
     }
 
-    let is_strict = status == "applied" && env::var_os(STRICT_VARIABLE).is_some();
-    let strict = if is_strict { "--strict --yes" } else { "" };
-    with_status(host.run(&format!("lvs-apply --json {strict} {options}")), status)
+    with_status(host.run(&format!("lvs-apply --json {options}")), status)
 }
 
 /// Reads the output of `lvs-apply --json`, and asserts its `status` with the matching exit status and `changed`.
@@ -49,6 +44,14 @@ pub(crate) fn with_status(output: Output, status: &str) -> Run {
 pub(crate) fn apply_twice(host: &Host) -> Run {
     let run = lvs_apply(host, "", "applied");
     lvs_apply(host, "", "unchanged");
+    run
+}
+
+/// Like [`apply_twice`] for a change that needs confirmation, such as a removal.
+#[track_caller]
+pub(crate) fn confirm_twice(host: &Host) -> Run {
+    let run = lvs_apply(host, "--yes", "applied");
+    lvs_apply(host, "--yes", "unchanged");
     run
 }
 

@@ -119,7 +119,10 @@ fn idle_servers_do_not_count_and_force_overrides_a_test() {
         ] {
             assert!(output.status == 1 && output.stdout.contains(line), "{line}: {output}");
         }
-        lvs_apply(host, "--force", "applied").has_test("failed", "vip-on-servers", "do not accept");
+        let forced = host.run("lvs-apply --force");
+        for text in ["do not accept 10.0.0.112", "FAILED  [vip-missing]", "IS APPLIED"] {
+            assert!(forced.status == 1 && forced.stdout.contains(text), "{text}: {forced}");
+        }
         assert!(host.holds("10.0.0.112"));
     });
 }

@@ -10,7 +10,7 @@ use lvs_protocol::options_file::QueryError;
 pub(crate) enum CandidateError {
     #[error(
         "this host is configured by {}, which this option does not install\n\
-         help: edit that file, and run 'lvs-apply --strict'", .0.display()
+         help: edit that file, and run 'lvs-apply'", .0.display()
     )]
     KeepalivedConf(PathBuf),
     #[error(

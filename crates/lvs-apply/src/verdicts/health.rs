@@ -6,7 +6,7 @@ use lvs_protocol::plan::{Health, Server, Service};
 
 use super::paths::ProbedServers;
 use super::prior_failures::{PriorFailures, is_in_peak, times_out};
-use super::{Code, Level, Verdict, enumerate, server_states};
+use super::{Code, Verdict, enumerate, server_states};
 use crate::director::{Director, by_address, serves};
 
 const REPAIR: &str = "correct the check, or repair the servers";
@@ -85,8 +85,8 @@ fn evaluate_new_service(
     if wanted.iter().any(|server| probed.serving.contains(&server.address)) {
         return Code::Checks.failed(problem, format!("{REPAIR}; if they are not ready yet, use --force"));
     }
-    let help = format!("{REPAIR}; if the application does not run yet, use --strict --yes");
-    Code::Checks.at(Level::ConfirmableFailure, problem).with_help(help)
+    let help = format!("{REPAIR}; if the application does not run yet, use --yes");
+    Code::Checks.unconfirmed(problem).with_help(help)
 }
 
 /// Evaluates new checks that time out on servers whose running checks have had timeouts too.
@@ -119,6 +119,7 @@ mod tests {
     use super::*;
     use crate::compare;
     use crate::fixtures::{cluster, service, summary};
+    use crate::verdicts::Level;
     use crate::verdicts::coverage::Coverage;
 
     fn verdicts(director: &Director) -> Vec<Verdict> {

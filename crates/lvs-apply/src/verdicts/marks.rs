@@ -21,7 +21,7 @@ pub(crate) fn evaluate(director: &Director, changed: &BTreeSet<String>, rules: &
                 }
                 Some(MarkRules::Set(_)) => Code::Mark.ok(format!("a firewall rule sets mark {value}")),
                 Some(MarkRules::Unset) => {
-                    let level = if running.contains(mark) { Level::Note } else { Level::StrictFailure };
+                    let level = if running.contains(mark) { Level::Note } else { Level::Failure };
                     let program = if mark.is_ipv6 { "ip6tables" } else { "iptables" };
                     let message = format!("no firewall rule sets mark {value}, so {name} would get no clients");
                     Code::Mark.at(level, message).with_help(format!(

@@ -47,7 +47,7 @@ fn refused_share(old: Option<&Service>, new: &Service) -> Option<Verdict> {
         format!("{} would refuse the clients that hash to {} at weight 0", new.name, enumerate(idle));
     let [flag, ..] = Scheduler::flags_of(&new.scheduler);
     let help = format!("add -b {flag} to its -A line, or {flag} to its virtual_server block");
-    Some(Code::Checks.at(Level::StrictFailure, message).with_help(help))
+    Some(Code::Checks.at(Level::Failure, message).with_help(help))
 }
 
 fn refuses_clients(service: &Service, server: &Server, had_weight: bool) -> bool {

@@ -41,12 +41,8 @@ pub(crate) enum Level {
     /// It was seen working.
     Ok,
     Note,
-    /// It is right only if it was meant, so `--strict` needs `--yes`.
+    /// It is right only if it was meant, so it needs `--yes`.
     Unconfirmed,
-    /// It is broken, but there is no proof that today's clients would be affected.
-    StrictFailure,
-    /// A failure that `--strict --yes` accepts. [`Verdict::under`] resolves it to one of the other levels.
-    ConfirmableFailure,
     Failure,
 }
 
@@ -92,10 +88,9 @@ impl Level {
     fn outcome(self, mode: Mode) -> Outcome {
         match self {
             Self::Ok => Outcome::Ok,
-            Self::Unconfirmed if mode.strict && !mode.yes => Outcome::Failed,
-            Self::StrictFailure if mode.strict => Outcome::Failed,
-            Self::Note | Self::Unconfirmed | Self::StrictFailure => Outcome::Note,
-            Self::ConfirmableFailure | Self::Failure => Outcome::Failed,
+            Self::Note => Outcome::Note,
+            Self::Unconfirmed if mode.yes => Outcome::Note,
+            Self::Unconfirmed | Self::Failure => Outcome::Failed,
         }
     }
 }
@@ -103,12 +98,7 @@ impl Level {
 impl Verdict {
     /// Returns the verdict with the result that it has in `mode`. Until then, it has that of a plain run.
     pub(crate) fn under(self, mode: Mode) -> Self {
-        let level = match self.level {
-            Level::ConfirmableFailure if mode.strict => Level::Unconfirmed,
-            Level::ConfirmableFailure => Level::Failure,
-            level => level,
-        };
-        Self { result: level.outcome(mode), level, ..self }
+        Self { result: self.level.outcome(mode), ..self }
     }
 
     pub(crate) fn has_failed(&self) -> bool {

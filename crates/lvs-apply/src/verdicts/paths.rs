@@ -125,7 +125,7 @@ impl<'a> Context<'a> {
             Observation::Serves => return Statement::Serves(target, method),
             Observation::ListenerNotTested => return Statement::ListenerNotTested(target),
             Observation::NotTested(why) => return Statement::NotTested(target, why),
-            Observation::Bypasses(finding) => (finding, self.rate_bypass(new)),
+            Observation::Bypasses(finding) => (finding, Level::Failure),
             Observation::Unreachable(finding) => (finding, self.rate_unreachable(new)),
             Observation::Fails(finding)
             | Observation::Silent(finding)
@@ -161,13 +161,6 @@ impl<'a> Context<'a> {
         matches!(self.observed.get(&control), Some(Observation::Serves | Observation::ListenerNotTested))
     }
 
-    fn rate_bypass(&self, new: &ConfiguredPath<'_>) -> Level {
-        if self.today.serves_vip(&new.path) && !self.today.routes_directly(&new.path) {
-            return Level::Failure;
-        }
-        Level::StrictFailure
-    }
-
     fn rate_unreachable(&self, new: &ConfiguredPath<'_>) -> Level {
         if let Some(level) = self.prior.rate_failed_probe(new.configured_address()) {
             return level;
@@ -175,7 +168,7 @@ impl<'a> Context<'a> {
         // If its checks pass, the server is up, and this path does not lead to it.
         let is_up =
             new.server.is_some_and(|server| !server.checks.is_empty() && server.health == Health::Passes);
-        if is_up { Level::StrictFailure } else { Level::Unconfirmed }
+        if is_up { Level::Failure } else { Level::Unconfirmed }
     }
 
     fn rate_failure(&self, new: &ConfiguredPath<'_>, observation: &Observation, finding: &Finding) -> Level {
@@ -198,7 +191,7 @@ impl<'a> Context<'a> {
         if matches!(observation, Observation::NotListening(_)) && (!new.has_clients || new.is_marked) {
             return Level::Unconfirmed;
         }
-        Level::StrictFailure
+        Level::Failure
     }
 }
 

@@ -6,8 +6,7 @@ use crate::director::Director;
 pub(crate) fn evaluate(director: &Director) -> Vec<Verdict> {
     let mut verdicts = Vec::new();
     for why in &director.vips.unusable_scripts {
-        let verdict =
-            Code::Script.at(Level::StrictFailure, format!("vrrpd would ignore a new script: {why}"));
+        let verdict = Code::Script.at(Level::Failure, format!("vrrpd would ignore a new script: {why}"));
         verdicts
             .push(verdict.with_help("install it on this director, or correct its path, user or permissions"));
     }

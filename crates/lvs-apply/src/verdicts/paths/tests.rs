@@ -44,10 +44,10 @@ fn served_port_is_refused_only_on_proof() {
         (Method::Direct, Fails(finding("rip-only")), Serves, Level::Failure),
         (Method::Direct, Fails(finding("rip-only")), Fails(finding("rip-only")), Level::Note),
         (Method::Direct, Bypasses(finding("leak")), Serves, Level::Failure),
-        (Method::Direct, Unreachable(finding("no-server")), Serves, Level::StrictFailure),
+        (Method::Direct, Unreachable(finding("no-server")), Serves, Level::Failure),
         (Method::Nat, Fails(finding("forwarding")), Silent(finding(VIP_MISSING)), Level::Failure),
         (Method::Ipip, Silent(finding("tunnel-broken")), Serves, Level::Failure),
-        (Method::Ipip, Silent(finding("tunnel-broken")), NotTested(String::new()), Level::StrictFailure),
+        (Method::Ipip, Silent(finding("tunnel-broken")), NotTested(String::new()), Level::Failure),
         (Method::Ipip, Silent(finding("tunnel-broken")), Silent(finding(VIP_MISSING)), Level::Note),
     ] {
         let director = with_server(Server { method, ..server(3) });
@@ -65,7 +65,7 @@ fn server_without_clients_is_probed_too() {
         [Server { weight: 0, ..server(3) }, Server { health: Health::TimesOut(String::new()), ..server(3) }]
     {
         let director = with_server(idle);
-        assert_eq!(levels(&director, &Silent(finding(VIP_MISSING)), &Serves), [Level::StrictFailure]);
+        assert_eq!(levels(&director, &Silent(finding(VIP_MISSING)), &Serves), [Level::Failure]);
         assert_eq!(levels(&director, &NotListening(finding("no-service")), &Serves), [Level::Unconfirmed]);
     }
 }
@@ -78,7 +78,7 @@ fn running_service_is_probed_once_it_gets_its_vip() {
     assert_eq!(levels(&director, &Serves, &Serves), []);
     add_vip(&mut director, 112);
     assert_eq!(levels(&director, &Silent(finding(VIP_MISSING)), &Serves), [Level::Failure]);
-    assert_eq!(levels(&director, &Fails(finding("rip-only")), &Serves), [Level::StrictFailure]);
+    assert_eq!(levels(&director, &Fails(finding("rip-only")), &Serves), [Level::Failure]);
 }
 
 #[test]
