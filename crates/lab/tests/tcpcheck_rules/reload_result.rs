@@ -1,4 +1,4 @@
-//! `vrrpd reload --all` reports whether a change works, and `--strict` fails if it does not.
+//! `vrrpd reload --all --strict` fails if a change does not work.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -16,10 +16,10 @@ use crate::web_site::WebSite;
 const PLAIN: &str = "vrrpd reload --all";
 const STRICT: &str = "vrrpd reload --all --strict";
 
-/// Expects a warning that fails only `--strict`, and that a second reload repeats.
+/// Expects a warning that fails only `--strict`, even after an earlier reload.
 #[track_caller]
 fn expect_warning(host: &Host, text: &str) {
-    expect(host, PLAIN, 0, text);
+    host.ok(PLAIN);
     expect(host, STRICT, 1, text);
 }
 
@@ -133,7 +133,7 @@ fn added_server_ends_the_warning_only_by_passing_the_changed_check() {
 }
 
 #[test]
-fn strict_skips_the_warmup_and_an_unchanged_reload_does_not_wait() {
+fn strict_skips_the_warmup_and_a_plain_reload_does_not_wait() {
     let site = WebSite::new();
     let host = &site.director;
     let configure = |page: &str| {
@@ -148,12 +148,9 @@ fn strict_skips_the_warmup_and_an_unchanged_reload_does_not_wait() {
     write_options(host, "--config /run/conf", "");
     let _daemon = units::start(host, "tcpcheck");
     configure("missing");
-    // The first attempt has a random time, so only the limits are certain.
-    for limit in [7 * SECONDS, 3 * SECONDS] {
-        let began = clock::now();
-        host.ok(PLAIN);
-        assert!(clock::now() - began < limit);
-    }
+    let began = clock::now();
+    host.ok(PLAIN);
+    assert!(clock::now() - began < 3 * SECONDS);
     expect(host, STRICT, 1, "HTTP status 404");
     configure("second");
     host.ok(STRICT);
@@ -167,7 +164,8 @@ fn strict_fails_until_all_options_are_in_effect() {
     let [tcpcheck, _vrrpd] = start(&site);
     let (checks, router) = (format!("{CHECKS} --rise 2"), format!("{ROUTER} --vip 10.0.0.200"));
     write_options(host, &checks, &router);
-    expect(host, PLAIN, 0, "the new VIP 10.0.0.200/32 lacks its checks");
+    expect(host, STRICT, 1, "the new VIP 10.0.0.200/32 lacks its checks");
+    expect(host, PLAIN, 0, "--rise needs a restart");
     expect(host, STRICT, 1, "--rise needs a restart");
     let report = host.run("lvs-doctor --json");
     assert!(report.stdout.contains("restart tcpcheck") && !report.stdout.contains(PLAIN), "{report}");

@@ -80,7 +80,7 @@ impl<S: ConfigSource> Daemon<S> {
         }
     }
 
-    /// Records the VIPs that `next` lacks, so that a repeated `vrrpd reload --all` still warns about their services.
+    /// Records the VIPs that `next` lacks, so that a repeated `vrrpd reload --all --strict` still warns about their services.
     fn record_removed_vips(&mut self, next: &DaemonConfig) {
         let wanted = next.instances.iter().flat_map(|spec| &spec.vips).chain(&next.static_config.addresses);
         let mut seen: BTreeSet<_> = wanted.map(|vip| vip.prefix.addr).collect();

@@ -4,8 +4,6 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use lvs_core::runtime::cli::{Wait, WaitError};
-use lvs_core::sys::output::Results;
-use lvs_core::text::pluralize;
 use lvs_protocol::tcpcheck::{Client, ClientError, Request, UnprovenService};
 
 const MAX_WAIT: Duration = Duration::from_secs(5);
@@ -15,13 +13,11 @@ pub(super) fn tcpcheck_daemons() -> impl Iterator<Item = Client> {
     Client::all(MAX_WAIT)
 }
 
-/// Returns a warning for each service whose servers all fail. With `is_strict`, a missing result is a warning too.
-pub(super) fn wait(is_strict: bool) -> Result<Vec<String>> {
-    if is_strict {
-        for daemon in tcpcheck_daemons() {
-            // The next request reports a daemon that does not respond.
-            let _ = daemon.send(&Request::SkipWarmup);
-        }
+/// Returns a warning for each service in which no server passes in time.
+pub(super) fn wait() -> Result<Vec<String>> {
+    for daemon in tcpcheck_daemons() {
+        // The next request reports a daemon that does not respond.
+        let _ = daemon.send(&Request::SkipWarmup);
     }
     let wait = Wait::start(MAX_WAIT)?;
     let mut services = unproven_services()?;
@@ -32,15 +28,7 @@ pub(super) fn wait(is_strict: bool) -> Result<Vec<String>> {
             Err(e) => return Err(e.into()),
         }
     }
-    let (failed, pending): (Vec<_>, Vec<_>) =
-        services.iter().partition(|service| is_strict || !service.is_pending);
-    if !pending.is_empty() {
-        let count = pluralize(pending.len(), "service");
-        Results::print(&format!(
-            "the changed checks of {count} have not passed yet; see 'tcpcheck status'\n"
-        ));
-    }
-    Ok(failed.into_iter().map(warning).collect())
+    Ok(services.iter().map(warning).collect())
 }
 
 fn unproven_services() -> Result<Vec<UnprovenService>> {

@@ -32,8 +32,8 @@ pub(super) fn one(socket: &str) -> ExitCode {
 
 /// Runs `vrrpd reload --all`. `socket` names the vrrpd to reload if no `keepalived` command runs.
 pub(super) fn all(socket: &str, is_strict: bool) -> ExitCode {
-    let mut verification = Verification::new(socket, is_strict);
-    let results = match reload_each(socket, &mut verification) {
+    let mut verification = is_strict.then(|| Verification::new(socket));
+    let results = match reload_each(socket, verification.as_mut()) {
         Ok(results) if results.is_empty() => {
             return fail(&anyhow!(
                 "neither vrrpd nor tcpcheck runs here\nhelp: {}",
@@ -47,16 +47,20 @@ pub(super) fn all(socket: &str, is_strict: bool) -> ExitCode {
     for result in results {
         print_result(result);
     }
-    let warnings = verification.finish(has_failed);
+    if has_failed {
+        return ExitCode::FAILURE;
+    }
+
+    let warnings = verification.map(Verification::finish).unwrap_or_default();
+    if warnings.is_empty() {
+        return ExitCode::SUCCESS;
+    }
     for warning in &warnings {
         print_error(format_args!("{WARNING_PREFIX}{warning}"));
     }
-    if is_strict && !has_failed && !warnings.is_empty() {
-        return fail(&anyhow!(
-            "--strict: the reload is not undone; resolve the warnings before you change another director"
-        ));
-    }
-    ExitCode::from(u8::from(has_failed))
+    fail(&anyhow!(
+        "--strict: the reload is not undone; resolve the warnings before you change another director"
+    ))
 }
 
 /// Runs `vrrpd reload --pid`. A `keepalived` command without a control socket gets SIGHUP.
@@ -69,7 +73,7 @@ pub(super) fn process(pid: i32) -> ExitCode {
     }))
 }
 
-fn reload_each(socket: &str, verification: &mut Verification<'_>) -> Result<Vec<Result<String>>> {
+fn reload_each(socket: &str, verification: Option<&mut Verification<'_>>) -> Result<Vec<Result<String>>> {
     // Only the parent can start or stop a daemon that the new configuration adds or removes.
     let parents = parent_socket::running(None)?;
     if !parents.is_empty() {
@@ -78,7 +82,9 @@ fn reload_each(socket: &str, verification: &mut Verification<'_>) -> Result<Vec<
     // A new VIP needs its services and checks first, so vrrpd keeps its options if tcpcheck has failed.
     let mut results: Vec<_> =
         tcpcheck::Client::all(TIMEOUT).filter_map(|daemon| reload_tcpcheck(&daemon)).collect();
-    verification.before_vrrpd(results.iter().flatten().any(|response| response.contains(WARNING_PREFIX)));
+    if let Some(verification) = verification {
+        verification.before_vrrpd();
+    }
     let command = if results.iter().all(Result::is_ok) { Command::ReloadAll } else { Command::Reload };
     results.extend(reload("vrrpd", &run_dir::socket(run_dir::shared(), socket)?, &command));
     Ok(results)

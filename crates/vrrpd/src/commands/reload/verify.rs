@@ -1,4 +1,4 @@
-//! Finds out whether `vrrpd reload --all` has had the intended effect. Each of these warnings fails `--strict`.
+//! Finds out whether `vrrpd reload --all --strict` has had the intended effect. Each of these warnings fails it.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -21,7 +21,6 @@ use crate::peers::IPVS;
 /// What is known about a reload in progress.
 pub(super) struct Verification<'a> {
     socket: &'a str,
-    is_strict: bool,
     /// False under the `keepalived` command, which reads the options only at its start.
     covers_options: bool,
     has_old_checks: bool,
@@ -30,17 +29,13 @@ pub(super) struct Verification<'a> {
 }
 
 impl<'a> Verification<'a> {
-    pub(super) fn new(socket: &'a str, is_strict: bool) -> Self {
-        Self { socket, is_strict, covers_options: false, has_old_checks: false, checked_vips: None }
+    pub(super) fn new(socket: &'a str) -> Self {
+        Self { socket, covers_options: false, has_old_checks: false, checked_vips: None }
     }
 
     /// Records the state between the reloads of tcpcheck and vrrpd.
-    pub(super) fn before_vrrpd(&mut self, has_tcpcheck_warned: bool) {
+    pub(super) fn before_vrrpd(&mut self) {
         self.covers_options = true;
-        // The status of a large table is slow.
-        if !self.is_strict && !has_tcpcheck_warned {
-            return;
-        }
         let checksums: Vec<_> =
             tcpcheck_daemons().filter_map(|daemon| daemon.status().ok()?.options_checksum).collect();
         self.has_old_checks = !are_applied(Daemon::Tcpcheck, &checksums);
@@ -49,11 +44,11 @@ impl<'a> Verification<'a> {
         }
     }
 
-    /// Waits for the changed checks, and returns the warnings. `has_failed` is true if an error has been reported.
-    pub(super) fn finish(self, has_failed: bool) -> Vec<String> {
+    /// Waits for the changed checks, and returns the warnings.
+    pub(super) fn finish(self) -> Vec<String> {
         let mut warnings = Vec::new();
         let report = read(self.socket).unwrap_or_else(|e| {
-            if !has_failed && !matches!(e.downcast_ref(), Some(ClientError::NotRunning(_))) {
+            if !matches!(e.downcast_ref(), Some(ClientError::NotRunning(_))) {
                 warnings.push(format!("cannot verify the VIPs: {e:#}"));
             }
             Report::default()
@@ -61,29 +56,25 @@ impl<'a> Verification<'a> {
         if self.covers_options {
             let notes = [Daemon::Tcpcheck, Daemon::Vrrpd].into_iter().flat_map(ignored_text);
             warnings.extend(notes.map(|note| note.headline()).collect::<BTreeSet<_>>());
-            if !has_failed {
-                warnings.extend(self.unapplied_options(&report));
-            }
+            warnings.extend(self.unapplied_options(&report));
         }
         match abandoned_services(&report.removed_vips) {
             Ok(abandoned) => warnings.extend(abandoned),
             Err(e) => warnings.push(format!("cannot tell whether a removed VIP has a service: {e:#}")),
         }
-        if !has_failed {
-            match changed_checks::wait(self.is_strict) {
-                Ok(failed) => warnings.extend(failed),
-                Err(e) => warnings.push(format!("cannot verify the health checks: {e:#}")),
-            }
+        match changed_checks::wait() {
+            Ok(failed) => warnings.extend(failed),
+            Err(e) => warnings.push(format!("cannot verify the health checks: {e:#}")),
         }
         warnings
     }
 
     fn unapplied_options(&self, report: &Report) -> Vec<String> {
         let mut warnings = Vec::new();
-        if self.is_strict && self.has_old_checks || is_tcpcheck_missing() {
+        if self.has_old_checks || is_tcpcheck_missing() {
             warnings.push(not_in_effect(Daemon::Tcpcheck));
         }
-        if self.is_strict && !are_applied(Daemon::Vrrpd, report.options_checksum.as_slice()) {
+        if !are_applied(Daemon::Vrrpd, report.options_checksum.as_slice()) {
             warnings.push(not_in_effect(Daemon::Vrrpd));
         }
         if let Some(checked) = &self.checked_vips {
