@@ -199,7 +199,7 @@ fn ineffective_settings(one: Node<'_>, other: Node<'_>, found: &mut Problems) {
             let cause = format!(
                 "{name}: {b} takes the VIP back when it recovers, because only {a}, with the lower priority, has nopreempt"
             );
-            let fix = format!("on {b}: write nopreempt and state BACKUP, then run lvs-apply --strict");
+            let fix = format!("on {b}: write nopreempt and state BACKUP, then run lvs-apply");
             found.add(Note, Code::NopreemptDiffers, name, &cause, &fix);
         }
     }

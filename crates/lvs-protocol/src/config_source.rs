@@ -20,7 +20,7 @@ use crate::running_table::Store;
 pub const DEFAULT_RULES_FILE: &str = "/etc/lvs/rules";
 
 /// The command that hints advise for a changed file. A plain reload would apply it untested.
-pub const APPLY_COMMAND: &str = "lvs-apply --strict";
+pub const APPLY_COMMAND: &str = "lvs-apply";
 
 /// Returns the file for a command that was given none: keepalived.conf if it exists, or else the file of the current or
 /// most recent `tcpcheck watch`.

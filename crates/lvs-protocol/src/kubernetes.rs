@@ -56,7 +56,7 @@ pub fn warning(services: &[ServiceKey]) -> Option<String> {
             let Proxy { program, interface, .. } = proxy;
             return Some(format!(
                 "the saved table includes {} of {program} (on {interface}), whose changes tcpcheck would undo; \
-                 delete their lines from the file, run 'lvs-apply --strict', and save with 'ipvsctl save' from now on",
+                 delete their lines from the file, run 'lvs-apply', and save with 'ipvsctl save' from now on",
                 pluralize(count, "service")
             ));
         }

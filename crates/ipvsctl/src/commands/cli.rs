@@ -24,7 +24,7 @@ const GUESSES: [(&[&str], &str); 5] = [
     (&["import", "load"], "did you mean 'apply'?"),
     (&["add", "create"], "'-A' adds a service, and '-a' a real server; see 'ipvsctl -h'"),
     (&["rm", "remove", "del", "delete"], "'-D' deletes a service, and '-d' a real server; see 'ipvsctl -h'"),
-    (&["reload"], "'lvs-apply --strict' tests and applies the changes in this director's files"),
+    (&["reload"], "'lvs-apply' tests and applies the changes in this director's files"),
     (&["flush"], "'-C' deletes all services"),
 ];
 

@@ -51,7 +51,7 @@ fn guessed_reloads_name_lvs_apply() {
     let host = Lab::new().bare_host("director");
     for command in ["ipvsctl reload", "tcpcheck reload --all"] {
         let output = host.run(command);
-        assert!(output.status == 2 && output.stderr.contains("'lvs-apply --strict'"), "{output}");
+        assert!(output.status == 2 && output.stderr.contains("'lvs-apply'"), "{output}");
     }
 }
 

@@ -87,7 +87,7 @@ fn site_is_healthy_through_a_change_and_failovers() {
 
     for host in [&second, &first] {
         host.write(RULES_FILE, &format!("{RULES}{RACK_SERVER_RULE}"));
-        host.ok("lvs-apply --strict");
+        host.ok("lvs-apply");
     }
     wait_for_service(&first, &router);
     for host in [&first, &second] {

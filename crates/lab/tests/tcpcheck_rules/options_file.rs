@@ -44,7 +44,7 @@ fn reload_changes_vips_and_checks_without_a_failover() {
     let checks = CHECKS.replace("healthz", "healthz2") + " --retries 100";
     write_options(host, &checks, &format!("{ROUTER} --vip 10.0.0.200"));
     for command in ["tcpcheck reload", "vrrpd reload"] {
-        expect(host, command, 0, "to apply it: lvs-apply --strict");
+        expect(host, command, 0, "to apply it: lvs-apply");
     }
     assert!(!host.holds("10.0.0.200"));
     expect(host, "vrrpd reload --all", 0, "applied");

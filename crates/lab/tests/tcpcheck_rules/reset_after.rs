@@ -359,7 +359,7 @@ fn lvs_apply_adds_and_drops_the_option_and_restores_the_previous_value() {
         host.ok(&format!("sysctl -w net.ipv4.vs.expire_nodest_conn={}", u8::from(was_on)));
         for (option, expected) in [("", true), ("--reset-after 0", true), (NEVER, was_on)] {
             write_options(host, &format!("{CHECKS} {option}"), ROUTER);
-            host.ok("lvs-apply --strict");
+            host.ok("lvs-apply");
             expect_sysctls(host, [expected, false]);
         }
     }

@@ -29,15 +29,14 @@ impl<'a> Editing<'a> {
     pub(super) fn align(self, code: &Code) -> String {
         match (self, code) {
             (Self::KeepalivedConf, _) => {
-                "vi /etc/keepalived/keepalived.conf && lvs-apply --strict  # make the directors agree"
-                    .to_owned()
+                "vi /etc/keepalived/keepalived.conf && lvs-apply  # make the directors agree".to_owned()
             }
             (Self::InPlace(file), Code::ServiceDiffers) => format!(
-                "on each director: vi {} && lvs-apply --strict  # make them agree; save any unsaved edits first",
+                "on each director: vi {} && lvs-apply  # make them agree; save any unsaved edits first",
                 word(file)
             ),
             (Self::InPlace(_), _) => {
-                "give vrrpd the same settings on each director, then run lvs-apply --strict".to_owned()
+                "give vrrpd the same settings on each director, then run lvs-apply".to_owned()
             }
             (Self::Copies, Code::ServiceDiffers) => {
                 "on each director: lvs-apply --edit both  # make them agree".to_owned()
@@ -52,7 +51,7 @@ impl<'a> Editing<'a> {
     pub(super) fn avoid_multicast(self) -> &'static str {
         match self {
             Self::KeepalivedConf => {
-                "on each director: vi /etc/keepalived/keepalived.conf && lvs-apply --strict  # list the others in unicast_peer"
+                "on each director: vi /etc/keepalived/keepalived.conf && lvs-apply  # list the others in unicast_peer"
             }
             Self::InPlace(_) | Self::Copies => {
                 "let the network pass VRRP multicast; unicast needs a keepalived.conf"

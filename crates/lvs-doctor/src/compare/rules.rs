@@ -8,8 +8,7 @@ use crate::report::Severity::{Note, Warning};
 use crate::report::{Code, Problems};
 
 const ALIGN_OPTIONS: &str = "on each director: lvs-apply --edit options  # make TCPCHECK_OPTIONS equal";
-const ALIGN_OPTIONS_IN_PLACE: &str =
-    "make TCPCHECK_OPTIONS equal on the directors, then run lvs-apply --strict";
+const ALIGN_OPTIONS_IN_PLACE: &str = "make TCPCHECK_OPTIONS equal on the directors, then run lvs-apply";
 const ALIGN_DRAINS: &str = "repeat the drains on the other director";
 
 /// Reports the differences between two directors that `found` does not have yet.

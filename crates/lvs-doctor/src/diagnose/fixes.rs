@@ -241,10 +241,7 @@ pub(super) fn start(evidence: &Evidence, daemon: &str) -> String {
 /// Returns the command that moves the VIPs of an instance. The other directors may get the same advice, so the last one
 /// must keep them.
 pub(super) fn release(instance: &str, repair: &str) -> String {
-    format!(
-        "vrrpd release {}  # moves the VIP; {repair}, then run vrrpd resume",
-        word(instance)
-    )
+    format!("vrrpd release {}  # moves the VIP; {repair}, then run vrrpd resume", word(instance))
 }
 
 /// Returns the command that hides the clients' addresses from a NAT server, so that its routes do not matter.

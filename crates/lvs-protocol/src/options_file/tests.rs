@@ -177,8 +177,8 @@ fn reload_applies_all_changes_or_none() {
     for (text, scope, warning) in [
         ("@=", Scope::All, "empty or missing"),
         ("", Scope::All, "empty or missing"),
-        ("@=--vip 2", Scope::Config, "lvs-apply --strict"),
-        ("@=--typo", Scope::Config, "lvs-apply --strict"),
+        ("@=--vip 2", Scope::Config, "lvs-apply"),
+        ("@=--typo", Scope::Config, "lvs-apply"),
     ] {
         let reloaded = reload(text, scope).unwrap();
         assert!(reloaded.new.is_none() && reloaded.response.contains(warning), "{text}: {reloaded:?}");

@@ -94,8 +94,7 @@ pub(crate) fn for_roll_command(args: &[OsString]) -> Option<String> {
 /// Returns the usage error for `reload --all`, which only vrrpd has.
 pub(crate) fn for_reload_all(args: &[OsString]) -> Option<String> {
     (args.get(1)? == "reload" && args.iter().any(|arg| arg == "--all")).then(|| {
-        "'reload' has no option --all; 'lvs-apply --strict' tests and applies the changes in all files"
-            .to_owned()
+        "'reload' has no option --all; 'lvs-apply' tests and applies the changes in all files".to_owned()
     })
 }
 

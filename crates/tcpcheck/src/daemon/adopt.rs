@@ -166,7 +166,7 @@ impl Daemon {
             kernel.record_cleared(op, now);
             let (soon, file) = (kernel.resync.interval().as_secs_f64(), &self.source.args.config);
             return format!(
-                "the configured state comes back within {soon} s: edit {file} and run 'lvs-apply --strict' \
+                "the configured state comes back within {soon} s: edit {file} and run 'lvs-apply' \
                  (or the untested 'tcpcheck reload'), or stop tcpcheck first"
             );
         }

@@ -76,9 +76,7 @@ impl OldFile {
         }
         if !restored.is_empty() {
             let (count, lines) = (pluralize(restored.len(), "deleted rule"), restored.join("\n"));
-            texts.push(format!(
-                "was edited without 'lvs-apply --strict', so the save has restored {count}:\n{lines}"
-            ));
+            texts.push(format!("was edited without 'lvs-apply', so the save has restored {count}:\n{lines}"));
         }
         texts
     }

@@ -56,7 +56,7 @@ impl Selection {
             lines.push(format!("  {key} of {owner}"));
         }
         lines.push(format!(
-            "to include one, append its lines from 'ipvsctl -Sn' to {path}, and run 'lvs-apply --strict'"
+            "to include one, append its lines from 'ipvsctl -Sn' to {path}, and run 'lvs-apply'"
         ));
         Some(lines.join("\n"))
     }

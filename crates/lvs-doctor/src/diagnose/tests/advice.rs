@@ -51,13 +51,13 @@ fn instance_beside_a_rules_file_is_edited_in_its_own_file() {
     let status = json!({"name": "V", "state": "FAULT", "faults": ["peer"]});
     let mut evidence = with_rules(director(&status, &status, &[]));
     evidence.config.vrrp_file = Some("/etc/vrrp.conf".to_owned());
-    assert!(finding(&evidence, &Code::VrrpFault).fix.starts_with("vi /etc/vrrp.conf && lvs-apply --strict"));
+    assert!(finding(&evidence, &Code::VrrpFault).fix.starts_with("vi /etc/vrrp.conf && lvs-apply"));
 }
 
 #[test]
 fn changed_rules_file_is_reloaded_only_if_that_loses_nothing() {
     for (is_empty, has_unsaved_changes, command) in [
-        (false, false, "lvs-apply --strict"),
+        (false, false, "lvs-apply"),
         (false, true, "ipvsctl diff /etc/lvs/rules"),
         (true, false, "ipvsctl save /etc/lvs/rules"),
         (true, true, "ipvsctl save /etc/lvs/rules"),
@@ -78,8 +78,8 @@ fn changed_rules_file_is_reloaded_only_if_that_loses_nothing() {
 #[test]
 fn untested_reload_is_advised_only_where_lvs_apply_cannot_work() {
     for (layout, running, command) in [
-        (Layout::Standard, "tcpcheck", "lvs-apply --strict"),
-        (Layout::HalfOfKeepalived, "tcpcheck vrrpd", "lvs-apply --strict"),
+        (Layout::Standard, "tcpcheck", "lvs-apply"),
+        (Layout::HalfOfKeepalived, "tcpcheck vrrpd", "lvs-apply"),
         (Layout::HalfOfKeepalived, "tcpcheck", "tcpcheck reload"),
         (Layout::Custom, "tcpcheck vrrpd", "tcpcheck reload"),
     ] {
@@ -105,10 +105,7 @@ fn service_is_changed_without_losing_its_other_options_or_unsaved_changes() {
 
     evidence.config.vrrp_file = Some("/etc/vrrp.conf".to_owned());
     let fix = finding(&evidence, &Code::Overloaded).fix;
-    assert!(
-        fix.starts_with("ipvsctl save /etc/lvs/rules && vi /etc/lvs/rules && lvs-apply --strict"),
-        "{fix}"
-    );
+    assert!(fix.starts_with("ipvsctl save /etc/lvs/rules && vi /etc/lvs/rules && lvs-apply"), "{fix}");
 }
 
 #[test]

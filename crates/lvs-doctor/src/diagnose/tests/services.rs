@@ -65,13 +65,9 @@ fn master_with_a_failed_script_is_critical_if_its_service_is_gone() {
     let dead = with_failed_script("MASTER", master("nopreempt", &["0.0.0.0:22"]));
     assert_verdict(&dead, Failing, &["tracker-failed", "no-listener"]);
     let text = output_formats::text(&diagnose(&dead, HOUR));
-    for part in [
-        "1 problem",
-        "critical [tracker-failed]",
-        "nopreempt",
-        "/bin/check at f:2",
-        "vrrpd release V",
-    ] {
+    for part in
+        ["1 problem", "critical [tracker-failed]", "nopreempt", "/bin/check at f:2", "vrrpd release V"]
+    {
         assert!(text.contains(part), "{part}: {text}");
     }
     let alive = with_failed_script("MASTER", master("", &["0.0.0.0:80"]));
