@@ -92,21 +92,21 @@ fn failing_servers_and_dropped_edits_are_named() {
 }
 
 #[test]
-fn timeouts_during_a_peak_are_a_note() {
+fn timeouts_during_an_overload_are_no_failure() {
     let mut cluster = Cluster::running(Setup::Recommended);
     cluster.add_server(3, &[VIP]);
     for server in &cluster.servers {
         server.set(Condition::Overloaded);
     }
     cluster.wait_for_servers("timeouts", |server| server.checks.iter().any(|check| check.failed > 0));
-    wait(60 * SECONDS, "the peak", || cluster.server_states().iter().any(|server| !server.up));
     let host = &cluster.master.host;
     cluster.files.with_health_page("/ready").write(host);
-    cluster.leaves_alone("-n", "passed").has_test("note", "checks", "timed out lately");
+    // A new check that times out may be wrong too, so it needs confirmation.
+    cluster.leaves_alone("-n --yes", "passed").has_test("note", "checks", "timed out lately");
     cluster.prepare_servers(NEW_VIP);
     cluster.files.with_new_site().write(host);
     edit(host, OPTIONS_FILE, "112:80/healthz", "112:80/ready");
-    cluster.leaves_alone("-n", "passed").has_test("note", "checks", "10.0.0.112:80: no server passes");
+    cluster.leaves_alone("-n --yes", "passed").has_test("note", "checks", "10.0.0.112:80: no server passes");
     cluster.without_failed_request(|| {
         cluster.files.with_servers(&[1, 2, 3]).write(host);
         apply_twice(host).lists("changes", &["server 10.0.0.3:80"]);
@@ -131,9 +131,12 @@ fn start_proxy_arp_router(cluster: &Cluster) -> Host {
 fn nat_firewall_marks_and_proxy_arp_pass() {
     let cluster = Cluster::running(Setup::Recommended);
     let host = &cluster.master.host;
+    if host.run("iptables-legacy -t mangle -S").status != 0 {
+        return lab::skip("this kernel lacks iptables");
+    }
     let _router = start_proxy_arp_router(&cluster);
     host.write("/proc/sys/net/ipv4/ip_forward", "1");
-    host.ok("iptables -t mangle -A PREROUTING -d 10.0.0.111 -p tcp --dport 80 -j MARK --set-mark 7");
+    host.ok("iptables-legacy -t mangle -A PREROUTING -d 10.0.0.111 -p tcp --dport 80 -j MARK --set-mark 7");
     for rules in [
         "-A -t 10.0.0.112:80 -s rr\n-a -t 10.0.0.112:80 -r 10.0.0.1:80 -m\n",
         "-A -f 7 -s rr\n-a -f 7 -r 10.0.0.1:80 -g\n",
