@@ -75,11 +75,11 @@ pub(crate) fn cluster() -> Director {
     Director { services: unchanged(service(111)), vips: unchanged(vip(111)), ..Director::default() }
 }
 
-/// Returns the result and the code of each verdict, such as `failed checks`.
+/// Returns the label and the code of each verdict, such as `failed checks`.
 pub(crate) fn summary(verdicts: &[Verdict]) -> Vec<String> {
     let field = |verdict, key| serde_json::to_value(verdict).unwrap()[key].as_str().unwrap().to_owned();
     verdicts
         .iter()
-        .map(|verdict| format!("{} {}", field(verdict, "result"), field(verdict, "code")))
+        .map(|verdict| format!("{} {}", verdict.label().to_lowercase(), field(verdict, "code")))
         .collect()
 }

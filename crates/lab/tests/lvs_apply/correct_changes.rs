@@ -11,6 +11,8 @@ use crate::files::{BOOT_FILES, Files, NEW_VIP, Setup, VIP, append, edit};
 use crate::run::{apply_twice, confirm_twice, lvs_apply};
 use crate::web_server::{Condition, WebServer};
 
+const PROXY_ARP: &str = "/proc/sys/net/ipv4/conf/ens192/proxy_arp";
+
 fn add_vips_in_both_orders(setup: Setup) {
     let cluster = Cluster::running(setup);
     let backup = cluster.start_backup();
@@ -120,7 +122,7 @@ fn start_proxy_arp_router(cluster: &Cluster) -> Host {
     router.nic_on("uplink", "ens224", &["10.9.0.1/24"]);
     router.ok("ip route add 10.0.0.112 dev ens224");
     router.write("/proc/sys/net/ipv4/ip_forward", "1");
-    router.write("/proc/sys/net/ipv4/conf/ens192/proxy_arp", "1");
+    router.write(PROXY_ARP, "1");
     router.write("/proc/sys/net/ipv4/neigh/ens192/proxy_delay", "0");
     let probe = cluster.master.host.run("rs-prep probe 10.0.0.112 --json");
     assert!(probe.stdout.contains("02:00:0a:00:00:fe"), "the router does not answer: {probe}");
@@ -134,7 +136,7 @@ fn nat_firewall_marks_and_proxy_arp_pass() {
     if host.run("iptables-legacy -t mangle -S").status != 0 {
         return lab::skip("this kernel lacks iptables");
     }
-    let _router = start_proxy_arp_router(&cluster);
+    let router = start_proxy_arp_router(&cluster);
     host.write("/proc/sys/net/ipv4/ip_forward", "1");
     host.ok("iptables-legacy -t mangle -A PREROUTING -d 10.0.0.111 -p tcp --dport 80 -j MARK --set-mark 7");
     for rules in [
@@ -143,7 +145,11 @@ fn nat_firewall_marks_and_proxy_arp_pass() {
     ] {
         cluster.files.with_vips(&[VIP, NEW_VIP]).write(host);
         append(host, RULES_FILE, rules);
-        apply_twice(host).has_test("ok", "vip-unused", "no other host has 10.0.0.112");
+        router.write(PROXY_ARP, "1");
+        lvs_apply(host, "-n", "passed").has_test("ok", "vip-unused", "no other host has 10.0.0.112");
+        // The router would compete with the director for the VIP's clients, which the diagnosis reports.
+        router.write(PROXY_ARP, "0");
+        apply_twice(host);
         cluster.files.write(host);
         confirm_twice(host).lists("changes", &["removed", "VIP 10.0.0.112"]);
     }

@@ -202,7 +202,7 @@ mod tests {
             ("fk", "p", "ok"),
             ("kf", "f", "note"),
             ("ff", "ff", "note"),
-            ("st", "tt", "note"),
+            ("st", "tt", "confirm"),
             ("pp", "fu", "note"),
         ] {
             assert_eq!(
@@ -222,20 +222,22 @@ mod tests {
 
     #[test]
     fn names_the_servers_that_change_state() {
-        assert_eq!(after_changed_check("pf", "fp"), ["ok checks", "note server-state", "ok server-state"]);
+        assert_eq!(after_changed_check("pf", "fp"), ["ok checks", "confirm server-state", "ok server-state"]);
         assert_eq!(after_changed_check("pf", "pf"), ["ok checks"]);
     }
 
     #[test]
     fn new_service_may_time_out_on_an_overloaded_server() {
         for (running, new, expected) in
-            [("sp", "tt", "note"), ("pp", "tt", "failed"), ("pt", "tt", "failed"), ("ss", "ff", "failed")]
+            [("sp", "tt", true), ("pp", "tt", false), ("pt", "tt", false), ("ss", "ff", false)]
         {
             let mut director = cluster();
             director.services.planned.push(service(112));
             set(&mut director.services.running[0].servers, running);
             set(&mut director.services.planned[1].servers, new);
-            assert_eq!(results(&director)[0], format!("{expected} checks"), "{running} and {new}");
+            assert_eq!(results(&director)[0], "confirm checks", "{running} and {new}");
+            let blames_overload = verdicts(&director)[0].message.contains("timed out lately");
+            assert_eq!(blames_overload, expected, "{running} and {new}");
         }
     }
 
@@ -244,6 +246,6 @@ mod tests {
         let mut director = cluster();
         director.services.planned.push(service(112));
         director.services.planned.iter_mut().for_each(|service| set(&mut service.servers, "ff"));
-        assert_eq!(results(&director), ["failed checks", "note server-state"]);
+        assert_eq!(results(&director), ["confirm checks", "confirm server-state"]);
     }
 }

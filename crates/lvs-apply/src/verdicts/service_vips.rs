@@ -92,6 +92,6 @@ mod tests {
         add_vip(&mut director, 121);
         director.services.planned.push(service(112));
         director.services.planned[0].has_mark = true;
-        assert_eq!(summary(&evaluate(&director)), ["note service-vip"]);
+        assert_eq!(summary(&evaluate(&director)), ["confirm service-vip"]);
     }
 }
