@@ -35,19 +35,17 @@ fn interrupted_apply_reports_progress_and_rolls_back() {
     director.ok("ipvsadm -A -t 192.168.15.111:80 -s rr");
     let before = director.ok("ipvsadm -Sn");
     director.write("/run/many.rules", &many_rules());
-    for (signal, rollback) in [(Signal::SIGINT, " --rollback"), (Signal::SIGTERM, "")] {
-        let apply = director.spawn(&format!("ipvsctl apply{rollback} /run/many.rules"));
+    for (signal, option) in [(Signal::SIGINT, ""), (Signal::SIGTERM, " --no-rollback")] {
+        let apply = director.spawn(&format!("ipvsctl apply{option} /run/many.rules"));
         interrupt_midway(&director, &apply, signal);
         assert_eq!(apply.wait_for_exit(60 * SECONDS), 1);
-        let last = if rollback.is_empty() {
-            "completed changes were kept; use --rollback"
-        } else {
-            "rolled back: the table is as it was"
-        };
+        let keeps_changes = !option.is_empty();
+        let last =
+            if keeps_changes { "completed changes were kept" } else { "rolled back: the table is as it was" };
         apply.wait_for_line(last, 60 * SECONDS);
         let log = apply.log();
         assert!(log.contains(&format!("ended by {signal}: ")) && log.contains("\n  not done  -"), "{signal}");
-        if rollback.is_empty() {
+        if keeps_changes {
             let done = log.matches("\n  done ").count();
             assert_eq!(
                 director.ok("ipvsadm -Sn").lines().count(),

@@ -66,13 +66,19 @@ fn failed_apply_reports_progress_and_rolls_back() {
     host.ok("ipvsctl -A -t 10.0.0.9:80 -s rr");
     let before = host.ok("ipvsctl -Sn");
     let file = "-A -t 10.0.0.9:80 -s wlc\n-A -t 10.0.0.9:81 -s bogus\n";
-    let output = host.input("ipvsctl apply --rollback -", file);
-    assert_eq!(output.status, 1, "{output}");
-    for part in ["done      -E -t 10.0.0.9:80 -s wlc", "FAILED    -A -t 10.0.0.9:81 -s bogus", "rolled back"]
-    {
-        assert!(output.stderr.contains(part), "{output}");
+    for option in ["", "--rollback", "--no-rollback --rollback"] {
+        let output = host.input(&format!("ipvsctl apply {option} -"), file);
+        assert_eq!(output.status, 1, "{output}");
+        for part in
+            ["done      -E -t 10.0.0.9:80 -s wlc", "FAILED    -A -t 10.0.0.9:81 -s bogus", "rolled back"]
+        {
+            assert!(output.stderr.contains(part), "{output}");
+        }
+        assert_eq!(host.ok("ipvsctl -Sn"), before);
     }
-    assert_eq!(host.ok("ipvsctl -Sn"), before);
+
+    assert_eq!(host.input("ipvsctl apply --no-rollback -", file).status, 1);
+    assert_eq!(host.ok("ipvsctl -Sn"), "-A -t 10.0.0.9:80 -s wlc\n");
 }
 
 /// `ipvsctl check` validates only what affects the IPVS table, and reports the same findings as `tcpcheck check`.

@@ -55,8 +55,11 @@ pub(crate) struct Args {
     /// Print the changes as rule lines without applying them
     #[arg(long, short = 'n')]
     dry_run: bool,
-    /// Restore the previous table if any change fails
-    #[arg(long)]
+    /// Keep the completed changes if another one fails
+    #[arg(long, overrides_with = "rollback")]
+    no_rollback: bool,
+    /// Restore the previous table if any change fails (the default)
+    #[arg(long, hide_short_help = true)]
     rollback: bool,
 }
 
@@ -134,11 +137,11 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let stop = &mut || stop_reason(&signals);
     let ops = match tables {
         Some(mut tables) => {
-            let ops = commit(&mut tables, &want.table, &scope, args.rollback, stop)?;
+            let ops = commit(&mut tables, &want.table, &scope, !args.no_rollback, stop)?;
             tables.warn_if_withheld();
             ops
         }
-        None => commit(&mut client, &want.table, &scope, args.rollback, stop)?,
+        None => commit(&mut client, &want.table, &scope, !args.no_rollback, stop)?,
     };
     forget_drains(&ops);
     // A slow reader of the output must not hold up other changes.

@@ -1,4 +1,4 @@
-//! Writes a diff to the kernel in batches, verifies the result, and optionally rolls back on failure.
+//! Writes a diff to the kernel in batches, verifies the result, and rolls back on failure.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -37,9 +37,7 @@ pub(super) fn commit(
         if rollback {
             text.push_str(&roll_back(kernel, &before, want, stop)?);
         } else if done > 0 {
-            text.push_str(
-                "\ncompleted changes were kept; use --rollback to restore the table after a failure",
-            );
+            text.push_str("\ncompleted changes were kept, because of --no-rollback");
         }
         return Err(Failure::Refused(text));
     }
