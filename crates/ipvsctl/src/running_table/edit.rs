@@ -9,7 +9,7 @@ use lvs_core::ipvs::{Ipvs, IpvsError};
 use lvs_core::rule::NoNames;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::resolver::System;
-use lvs_protocol::running_table::{EditScope, Editor, Store};
+use lvs_protocol::running_table::{EditScope, Editor, RunningTable, Store};
 
 use super::kept_server::last_server_warning;
 use super::stopped_daemon::warn_if_withheld;
@@ -55,7 +55,7 @@ fn open_scope(scope: EditScope) -> Option<Editor> {
     Some(editor)
 }
 
-/// Records that the rules file agrees with the running table, if `save` or a redirected `-S` has just written it.
+/// Records that the rules file agrees with the running table, if a redirected `-S` has just written it.
 pub(crate) fn detect_save() {
     // A mere listing must not wait for a lock.
     if !Store::read_existing().ok().flatten().is_some_and(|mut running| running.detect_save(&System)) {
@@ -64,6 +64,18 @@ pub(crate) fn detect_save() {
     // The editor detects the save again under the lock. After a failure, the daemon and the next edit do.
     let Ok(Some(mut editor)) = open(EditScope::Table) else { return };
     if let Ok(running) = editor.commit(&System) {
+        request_sync(running);
+    }
+}
+
+/// Records that the rules file has all edits of `running`.
+pub(crate) fn record_save(running: &RunningTable) {
+    if !running.has_unsaved_edits() {
+        return;
+    }
+    let record = |stored: &mut RunningTable| _ = stored.record_save(running.as_save());
+    // After a failure, the next save or reload finds the edits in the file.
+    if Store::create().is_ok_and(|mut store| store.edit(record).is_ok()) {
         request_sync(running);
     }
 }

@@ -7,7 +7,7 @@ mod stopped_daemon;
 mod sync;
 pub(crate) mod views;
 
-pub(crate) use edit::{EditedTables, detect_save, load, load_with_warning, open_editor};
+pub(crate) use edit::{EditedTables, detect_save, load, load_with_warning, open_editor, record_save};
 
 use crate::output::print_error;
 

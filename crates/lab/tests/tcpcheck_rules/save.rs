@@ -1,4 +1,4 @@
-//! `ipvsctl save` writes the admin's whole table, or leaves the file as it was.
+//! `ipvsctl save` merges the table's edits into the file, or leaves the file as it was.
 
 use lab::{Host, SECONDS};
 
@@ -53,7 +53,7 @@ fn first_save_creates_the_directory_and_omits_the_services_of_kubernetes() {
 }
 
 #[test]
-fn omitted_service_and_overwritten_edit_are_named() {
+fn omitted_service_and_unapplied_line_are_named() {
     let site = Site::new(&web(&[(1, 1)]));
     let _daemon = site.watch("");
     site.director.input("ipvsadm -R", FOREIGN);
@@ -61,23 +61,65 @@ fn omitted_service_and_overwritten_edit_are_named() {
     let save = site.director.run("ipvsctl save");
     assert!(save.stderr.contains("-t 10.0.0.200:80 of another program"), "{save}");
     assert!(save.stderr.contains("-r 10.0.0.2:80 -g -w 5"), "{save}");
-    assert_eq!(site.director.read(FILE), web(&[(1, 1)]));
+    assert_eq!(site.director.read(FILE), web(&[(1, 1), (2, 5)]));
 
     let advice = format!("ipvsctl -Sn | grep 10.0.0.200 >>{FILE} && tcpcheck reload && ipvsctl save");
     assert_eq!(site.director.sh(&advice).status, 0);
-    assert_eq!(site.director.read(FILE), web(&[(1, 1)]) + FOREIGN);
+    assert_eq!(site.director.read(FILE), web(&[(1, 1), (2, 5)]) + FOREIGN);
 }
 
 #[test]
-fn erased_comments_are_printed() {
-    let commented = format!("# -a {WEB} -r 10.0.0.3 -g\n-a {WEB} -r 10.0.0.2 -g  # rack 7\n");
+fn comments_names_and_unapplied_lines_stay() {
+    let rules = format!("# The shop\n-A {WEB} -s wrr\n\n  -a {WEB} -r web1 -w 1   # rack 7\n");
+    let site = Site::new(&rules);
+    let host = &site.director;
+    host.write("/etc/hosts", "10.0.0.1 web1\n");
+    let _daemon = site.watch("");
+
+    let unapplied = format!("{rules}-a {WEB} -r 10.0.0.2 -w 7\n");
+    host.write(FILE, &unapplied);
+    host.write("/etc/hosts", "10.0.0.3 web1\n");
+    host.ok(&format!("ipvsctl -e {WEB} -r 10.0.0.1 -w 2"));
+    for _ in 0..2 {
+        host.ok("ipvsctl save");
+        assert_eq!(host.read(FILE), unapplied.replace("-w 1", "-w 2"));
+        assert_eq!(host.read(&format!("{FILE}~")), unapplied);
+    }
+
+    // The admin's second edit of a line is no conflict with the first.
+    host.ok(&format!("ipvsctl -e {WEB} -r 10.0.0.1 -w 3"));
+    host.ok("ipvsctl save");
+    assert_eq!(site.weights(), [(1, 3)]);
+    host.ok("tcpcheck reload");
+    assert_eq!(site.weights(), [(2, 7), (3, 3)]);
+}
+
+#[test]
+fn line_that_both_have_changed_is_saved_only_by_force() {
+    let site = Site::new(&web(&[(1, 1)]));
+    let (_daemon, host) = (site.watch(""), &site.director);
+    host.write(FILE, &format!("# The shop\n{}", web(&[(1, 5), (2, 1)])));
+    host.ok(&format!("ipvsctl -e {WEB} -r 10.0.0.1 -w 2"));
+
+    for reason in ["10.0.0.1:80 -g -w 5", "--force"] {
+        assert_refused(host, "ipvsctl save", FILE, reason);
+    }
+    assert_eq!(host.try_read(&format!("{FILE}~")), None);
+
+    let save = host.run("ipvsctl save --force");
+    assert!(save.status == 0 && save.stderr.contains("-r 10.0.0.2:80"), "{save}");
+    assert_eq!(host.read(FILE), format!("# The shop\n{}", web(&[(1, 2)])));
+}
+
+#[test]
+fn comments_stay_without_a_running_table() {
+    let commented = format!("-a {WEB} -r 10.0.0.2 -g  # rack 7\n");
     let rules = web(&[(1, 1)]) + &commented;
     let host = Site::new(&rules).director;
     host.load_rules(&rules);
-    let save = host.run(&format!("ipvsctl save {FILE}"));
-    assert!(save.status == 0 && save.stderr.contains("had 2 comments"), "{save}");
-    assert!(commented.lines().all(|line| save.stderr.contains(line)), "{save}");
-    assert_eq!(host.run(&format!("ipvsctl save {FILE}")).stderr, "");
+    host.ok(&format!("ipvsctl -d {WEB} -r 10.0.0.2"));
+    host.ok(&format!("ipvsctl save {FILE}"));
+    assert_eq!(host.read(FILE), format!("{}# {commented}", web(&[(1, 1)])));
 }
 
 #[test]
@@ -163,12 +205,13 @@ fn rules_file_is_replaced_if_damaged_but_not_if_it_is_a_keepalived_conf() {
 }
 
 #[test]
-fn save_names_a_line_that_the_daemon_has_skipped() {
+fn save_keeps_and_names_a_line_that_the_daemon_has_skipped() {
     let typo = format!("-a {WEB} -r 10.0.0.2 -g -w one\n");
     let site = Site::new(&(web(&[(1, 1)]) + &typo));
     let _daemon = site.watch("");
     let save = site.director.run("ipvsctl save");
     assert!(save.status == 0 && save.stderr.contains(&typo), "{save}");
+    assert!(site.director.read(FILE).ends_with(&typo));
 }
 
 #[test]
@@ -181,7 +224,7 @@ fn first_save_writes_the_file_that_the_options_name() {
 }
 
 #[test]
-fn undone_deletion_is_named_under_any_name_of_the_rules_file() {
+fn unapplied_deletion_stays_under_any_name_of_the_rules_file() {
     let site = Site::new(&web(&[(1, 1), (2, 1)]));
     let (_daemon, host) = (site.watch(""), &site.director);
     host.ok("ln -s rules /run/link");
@@ -189,9 +232,10 @@ fn undone_deletion_is_named_under_any_name_of_the_rules_file() {
         host.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.3"));
         host.write(FILE, &web(&[(1, 1)]));
         let save = host.sh(&format!("cd /run && ipvsctl save {name}"));
-        let warning = format!("restored 1 deleted rule:\n-a {WEB} -r 10.0.0.2:80 -g -w 1\n");
-        assert!(save.status == 0 && save.stderr.ends_with(&warning), "{save}");
-        assert_eq!(host.sh(&format!("ipvsctl -d {WEB} -r 10.0.0.3 && ipvsctl save")).stderr, "");
+        assert!(save.status == 0 && save.stderr.ends_with(&format!("-d {WEB} -r 10.0.0.2:80\n")), "{save}");
+        assert_eq!(host.read(FILE), web(&[(1, 1), (3, 1)]));
+        host.ok(&format!("ipvsctl -d {WEB} -r 10.0.0.3"));
+        host.ok("ipvsctl save --force");
     }
 
     host.write("/run/copy", &web(&[(1, 1)]));
@@ -204,6 +248,7 @@ fn undone_deletion_is_named_under_any_name_of_the_rules_file() {
         let save = host.sh(&script);
         assert!(save.status == 0 && save.stderr.is_empty(), "{save}");
     }
+    assert_eq!(host.read("/run/copy"), web(&[(1, 1), (2, 1)]));
 }
 
 #[test]

@@ -85,6 +85,20 @@ pub(crate) fn table(text: &str, names: &dyn Names, mut each: impl FnMut(usize, &
 }
 
 fn rule_line(file: &mut TableFile, line: &str, names: &dyn Names) -> Found {
+    let (op, dropped) = parse_line(line, names)?;
+    if step(&mut file.table, &op) {
+        return Ok((op, dropped));
+    }
+    file.in_conflict.extend(op.service());
+    Err(("bad-order", conflict_message(&file.table, &op)))
+}
+
+/// Returns the operation of one rule, without regard to the lines before it, or `None` if the line is invalid.
+pub fn operation(line: &str, names: &dyn Names) -> Option<Op> {
+    parse_line(line, names).ok().map(|(op, _)| op)
+}
+
+fn parse_line(line: &str, names: &dyn Names) -> Found {
     let (command, dropped) = match saved_server(line) {
         Some(op) => (Command::Op(op), Vec::new()),
         None => parse_with_dropped(arguments(line).iter().map(AsRef::as_ref), names)
@@ -94,11 +108,7 @@ fn rule_line(file: &mut TableFile, line: &str, names: &dyn Names) -> Found {
         Command::Op(op)
             if !matches!(op, Op::SetTimeouts(_) | Op::StartDaemon(_) | Op::StopDaemon(..) | Op::Zero(_)) =>
         {
-            if step(&mut file.table, &op) {
-                return Ok((op, dropped));
-            }
-            file.in_conflict.extend(op.service());
-            Err(("bad-order", conflict_message(&file.table, &op)))
+            Ok((op, dropped))
         }
         other => Err(("not-a-change", misplaced_message(&other))),
     }

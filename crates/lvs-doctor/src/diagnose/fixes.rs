@@ -79,7 +79,7 @@ pub(super) fn edit_service(evidence: &Evidence, in_conf: &str, in_rules: &str) -
     } else if has_edited_rules(evidence) {
         edit(evidence, change)
     } else {
-        // After an edit in place, the reload would drop them.
+        // After an edit in place, the reload would refuse to drop them.
         format!("{} && {}", save(&evidence.config.file), edit(evidence, change))
     }
 }
@@ -94,7 +94,7 @@ fn has_edited_rules(Evidence { config, daemons, .. }: &Evidence) -> bool {
     !config.has_no_saved_rules && loaded.is_some_and(|loaded| loaded.changed_on_disk == Some(true))
 }
 
-/// Returns the fix for a rules file that differs from the running table. If both have changed, the admin must choose.
+/// Returns the fix for a rules file that differs from the running table.
 pub(super) fn reconcile_rules(evidence: &Evidence) -> String {
     let (file, apply) = (&evidence.config.file, apply_or(evidence, "tcpcheck reload"));
     let config = &evidence.config;
@@ -103,14 +103,14 @@ pub(super) fn reconcile_rules(evidence: &Evidence) -> String {
         return format!("{EDIT_RULES}  # correct the file; 'lvs-apply -n' shows its errors");
     }
 
-    // A save would erase the file's comments, and keep a wrong or temporary change for good.
+    // A save would keep a wrong or temporary change for good.
     let has_only_unsaved_changes = config.has_unsaved_changes && !has_edited_rules(evidence);
     if has_only_unsaved_changes && !config.has_no_saved_rules && edits_copies(evidence) {
         format!("{EDIT_RULES}  # keep the unsaved changes that it shows, or quit to learn how to drop them")
     } else if !has_edited_rules(evidence) {
         save(file)
     } else if evidence.config.has_unsaved_changes {
-        let choice = format!("'{apply}' keeps only the file's changes, 'ipvsctl save' only the table's");
+        let choice = format!("to keep the changes of both, run 'ipvsctl save' and then '{apply}'");
         format!("ipvsctl diff {}  # {choice}", word(file))
     } else {
         apply.to_owned()

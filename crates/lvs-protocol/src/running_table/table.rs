@@ -61,6 +61,11 @@ impl RunningTable {
         parse_rules(&self.rules)
     }
 
+    /// Returns the table of the last load or recorded save.
+    pub fn saved_table(&self) -> Table {
+        parse_rules(&self.saved)
+    }
+
     /// Returns the services and their servers as [`rule_text`].
     pub fn rules(&self) -> &str {
         &self.rules
@@ -175,8 +180,12 @@ impl RunningTable {
             return None;
         }
         let (known, _) = self.split_off_new_services(in_file);
-        (rule_text(&known) == self.rules)
-            .then(|| Save { previous: self.saved.clone(), rules: self.rules.clone() })
+        (rule_text(&known) == self.rules).then(|| self.as_save())
+    }
+
+    /// Returns the save of all edits so far. The file may have other changes, which its next load applies.
+    pub fn as_save(&self) -> Save {
+        Save { previous: self.saved.clone(), rules: self.rules.clone() }
     }
 
     /// Records a save, even if the table has been edited since. Returns false if a later load or save has superseded it.

@@ -1,13 +1,14 @@
 //! The options and the I/O of `save`.
 
 use std::io::{self, ErrorKind};
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::time::Duration;
 
 use clap::ValueHint;
-use lvs_core::conf;
 use lvs_core::ipvs::Ipvs;
-use lvs_core::ipvs::table::Table;
+use lvs_core::ipvs::table::Protocol;
+use lvs_core::rule::Names;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::runtime::ownership::service_owner;
 use lvs_core::shell::word;
@@ -16,26 +17,47 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::process::discovery;
 use lvs_core::sys::process::permission_hint::permission_hint;
 use lvs_core::sys::resolver::System;
+use lvs_core::text::pluralize;
 use lvs_protocol::config_source::DEFAULT_RULES_FILE;
 use lvs_protocol::kubernetes::Proxy;
 use lvs_protocol::options_file::{self, Daemon};
-use lvs_protocol::running_table::rule_text;
+use lvs_protocol::running_table::{Hosts, RunningTable};
 use lvs_protocol::tcpcheck;
 
-use super::old_file::OldFile;
+use super::encoding::Encoding;
+use super::merge::Merged;
+use super::old_file::{OldFile, Refusal};
 use super::selection::Selection;
 use crate::error::Failure;
 use crate::output::{Results, print_error};
 use crate::{running_table, table_lock};
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+/// The copy may have fewer readers than the file, but never more.
+const BACKUP_MODE: u32 = 0o600;
 
 /// The options of `save`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The file to replace [default: that of 'tcpcheck watch --rules', else /etc/lvs/rules]
+    /// The file to write [default: that of 'tcpcheck watch --rules', else /etc/lvs/rules]
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     output: Option<String>,
+    /// Give the file exactly the running table, and drop its changes that are not applied yet
+    #[arg(long)]
+    force: bool,
+}
+
+/// Gives the host names the addresses of the last load, so that a new address is no change of the file.
+struct NamesAsLoaded<'a>(Option<&'a Hosts>);
+
+impl Names for NamesAsLoaded<'_> {
+    fn host(&self, name: &str) -> Option<Ipv4Addr> {
+        self.0.and_then(|hosts| hosts.get(name).copied()).or_else(|| System.host(name))
+    }
+
+    fn port(&self, name: &str, protocol: Protocol) -> Option<u16> {
+        System.port(name, protocol)
+    }
 }
 
 /// Saves the running table, or the kernel's if there is none.
@@ -61,31 +83,57 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     };
 
     let path = args.output.as_deref().unwrap_or(&default_path);
-    let is_default_path = Path::new(path) == Path::new(&default_path);
-    let old = OldFile::parse(&read_if_present(path).map_err(|e| cannot_save(path, &e))?, &System);
-    old.check_replacement(&selection.table, is_default_path)
-        .map_err(|refusal| Failure::Refused(format!("{path} is not replaced: {refusal}")))?;
-    write(Path::new(path), &selection.table).map_err(|e| cannot_save(path, &e))?;
-    running_table::detect_save();
+    let is_rules_file = is_same_file(Path::new(path), Path::new(&default_path));
+    let of_file = running.as_ref().filter(|_| is_rules_file);
+
+    let old_bytes = read_if_present(path).map_err(|e| cannot_save(path, &e))?;
+    let (text, encoding) = Encoding::decode(old_bytes.as_deref().unwrap_or_default());
+    let names = NamesAsLoaded(of_file.map(RunningTable::hosts));
+    let old = OldFile::parse(&text, &names);
+    let loaded = of_file.filter(|_| !args.force && old.has_services()).map(|running| {
+        if running.has_unsaved_edits() { running.saved_table() } else { selection.table.clone() }
+    });
+
+    let refuse = |refusal: Refusal| Failure::Refused(format!("{path} is not replaced: {refusal}"));
+    old.check_replacement(&selection.table, is_rules_file).map_err(refuse)?;
+    let merged = old.updated(loaded.as_ref(), &selection.table).map_err(refuse)?;
+
+    write(path, old_bytes.as_deref(), &encoding.encode(&merged.text))?;
+    of_file.into_iter().for_each(running_table::record_save);
     drop(turn);
 
     Results::print(&format!("saved {} to {path}\n", selection.summary()));
     if let Some(note) = selection.note_on_omitted(path) {
         print_error("ipvsctl", note);
     }
-    let mut losses = Vec::from_iter(old.lost_timeouts());
-    losses.extend(old.lost_comments());
-    if is_same_file(Path::new(path), Path::new(&default_path)) {
-        losses.extend(old.undone_edits(&selection.table, running.as_ref()));
+    let mut warnings = Vec::from_iter(old.lost_timeouts());
+    if is_rules_file && loaded.is_none() {
+        warnings.extend(old.lost_rules(&selection.table));
     }
-    for loss in losses {
-        print_error("ipvsctl", format!("warning: {path} {loss}"));
+    for warning in warnings.into_iter().chain(differences(&merged)) {
+        print_error("ipvsctl", format!("warning: {path} {warning}"));
     }
     Ok(0)
 }
 
+/// Describes how the new file differs from the running table. Each text continues the file's name.
+fn differences(Merged { unapplied, invalid_lines, .. }: &Merged) -> Vec<String> {
+    let mut texts = Vec::new();
+    if !unapplied.is_empty() {
+        let count = pluralize(unapplied.len(), "unapplied change");
+        let lines: Vec<_> = unapplied.iter().map(ToString::to_string).collect();
+        texts.push(format!("keeps {count}, for 'lvs-apply' or the next start:\n{}", lines.join("\n")));
+    }
+    if !invalid_lines.is_empty() {
+        let count = pluralize(invalid_lines.len(), "invalid line");
+        texts.push(format!("keeps {count}, on which a reload fails:\n{}", invalid_lines.join("\n")));
+    }
+    texts
+}
+
 fn is_same_file(first: &Path, second: &Path) -> bool {
-    matches!((first.canonicalize(), second.canonicalize()), (Ok(first), Ok(second)) if first == second)
+    first == second
+        || matches!((first.canonicalize(), second.canonicalize()), (Ok(first), Ok(second)) if first == second)
 }
 
 /// Fails if tcpcheck removes failed servers from the kernel's table, and warns if another program may do so.
@@ -119,19 +167,27 @@ fn config_of_tcpcheck() -> Option<String> {
     Some(status.config.map_or(DEFAULT_PATH.to_owned(), |config| config.file))
 }
 
-fn read_if_present(path: &str) -> io::Result<String> {
+fn read_if_present(path: &str) -> io::Result<Option<Vec<u8>>> {
     match file::read(path) {
-        Ok(bytes) => Ok(conf::decode(&bytes)),
-        Err(e) if e.kind() == ErrorKind::NotFound => Ok(String::new()),
+        Ok(bytes) => Ok(Some(bytes)),
+        Err(e) if e.kind() == ErrorKind::NotFound => Ok(None),
         Err(e) => Err(e),
     }
 }
 
-fn write(path: &Path, table: &Table) -> io::Result<()> {
-    if let Some(directory) = path.parent() {
-        file::create_dirs(directory)?;
+/// Replaces the file, and keeps its `old` contents as `FILE~`. A save that changes nothing leaves both alone.
+fn write(path: &str, old: Option<&[u8]>, new: &[u8]) -> Result<(), Failure> {
+    if old == Some(new) {
+        return Ok(());
     }
-    file::replace_contents(path, rule_text(table).as_bytes())
+
+    if let Some(old) = old.filter(|old| !old.is_empty()) {
+        let backup = format!("{path}~");
+        file::replace_file(Path::new(&backup), old, BACKUP_MODE).map_err(|e| cannot_save(&backup, &e))?;
+    } else if let Some(directory) = Path::new(path).parent() {
+        file::create_dirs(directory).map_err(|e| cannot_save(path, &e))?;
+    }
+    file::replace_contents(Path::new(path), new).map_err(|e| cannot_save(path, &e))
 }
 
 fn cannot_save(path: &str, error: &io::Error) -> Failure {

@@ -1,6 +1,8 @@
-//! `ipvsctl save`: writes the table to the rules file, which `tcpcheck watch --rules` loads at boot.
+//! `ipvsctl save`: merges the table's edits into the rules file, which `tcpcheck watch --rules` loads at boot.
 
 mod command;
+mod encoding;
+mod merge;
 mod old_file;
 mod selection;
 

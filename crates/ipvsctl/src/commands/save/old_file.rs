@@ -1,16 +1,16 @@
-//! Decides whether a save may replace a file, and what is lost if it does.
+//! Decides what a save makes of a file, and what is lost by that.
 
-use std::collections::BTreeSet;
+use std::borrow::Cow;
 
-use lvs_core::conf::Severity;
 use lvs_core::conf::schema::TOP;
 use lvs_core::ipvs::plan::{Op, Scope, Timeouts, changes};
 use lvs_core::ipvs::table::Table;
 use lvs_core::rule::Names;
-use lvs_core::table_file::rule_lines::{is_comment, words};
 use lvs_core::table_file::{InputFormat, TableFile, detect_format};
 use lvs_core::text::pluralize;
-use lvs_protocol::running_table::{RunningTable, rule_text};
+use lvs_protocol::running_table::rule_text;
+
+use super::merge::{Conflict, Merged, merge, overwrite};
 
 /// The kernel's timeouts after a boot.
 const DEFAULT_TIMEOUTS: Timeouts = Timeouts { tcp: 900, tcp_fin: 120, udp: 300 };
@@ -26,32 +26,32 @@ pub(super) enum Refusal {
         "it is a keepalived.conf, not a saved table; name another file, and give tcpcheck this one with --config"
     )]
     KeepalivedConf,
+    #[error(
+        "it has changes that are not applied yet, and the save would undo these:\n{}\n\
+         make those lines agree with the table, and save again\n\
+         'ipvsctl save --force' drops all of the file's changes, and 'tcpcheck reload --force' all of the table's",
+        .0.iter().map(Conflict::to_string).collect::<Vec<_>>().join("\n")
+    )]
+    Conflicts(Vec<Conflict>),
 }
 
 /// The contents of the file before the save. A missing file counts as empty.
-pub(super) struct OldFile {
+pub(super) struct OldFile<'a> {
+    text: &'a str,
+    names: &'a dyn Names,
     format: InputFormat,
-    is_keepalived_conf: bool,
     parsed: TableFile,
-    /// The lines that are a comment, or end with one.
-    commented_lines: Vec<String>,
 }
 
-impl OldFile {
-    pub(super) fn parse(text: &str, names: &dyn Names) -> Self {
-        let commented = text.lines().filter(|line| words(line).any(is_comment));
-        Self {
-            format: detect_format(text),
-            is_keepalived_conf: text.lines().any(starts_with_keyword),
-            parsed: TableFile::parse("", text, names),
-            commented_lines: commented.map(str::to_owned).collect(),
-        }
+impl<'a> OldFile<'a> {
+    pub(super) fn parse(text: &'a str, names: &'a dyn Names) -> Self {
+        Self { text, names, format: detect_format(text), parsed: TableFile::parse("", text, names) }
     }
 
     /// Fails if replacing the file with `table` is probably a mistake. The host's own rules file may be
     /// anything but a keepalived.conf, so that a save repairs a damaged one.
     pub(super) fn check_replacement(&self, table: &Table, is_rules_file: bool) -> Result<(), Refusal> {
-        if self.is_keepalived_conf {
+        if self.text.lines().any(starts_with_keyword) {
             return Err(Refusal::KeepalivedConf);
         }
         if self.format == InputFormat::Keepalived && !is_rules_file {
@@ -65,29 +65,37 @@ impl OldFile {
         Ok(())
     }
 
-    /// Describes the edits of the rules file that saving `table` undoes. Each text continues the file's name.
-    pub(super) fn undone_edits(&self, table: &Table, running: Option<&RunningTable>) -> Vec<String> {
-        let lost = self.lost_rules(table, running);
-        let restored = running.map(|running| self.restored_rules(running)).unwrap_or_default();
-        let mut texts = Vec::new();
-        if !lost.is_empty() {
-            let (count, lines) = (pluralize(lost.len(), "rule"), lost.join("\n"));
-            texts.push(format!("had {count} that the saved table lacks:\n{lines}"));
-        }
-        if !restored.is_empty() {
-            let (count, lines) = (pluralize(restored.len(), "deleted rule"), restored.join("\n"));
-            texts.push(format!("was edited without 'lvs-apply', so the save has restored {count}:\n{lines}"));
-        }
-        texts
+    /// Returns true if the file has a valid rule. One without is damaged or new, so what it lacks is nobody's change.
+    pub(super) fn has_services(&self) -> bool {
+        !self.parsed.table.services.is_empty()
     }
 
-    /// Lists the comments, each with its whole line. The text continues the file's name.
-    pub(super) fn lost_comments(&self) -> Option<String> {
-        if self.commented_lines.is_empty() {
-            return None;
+    /// Returns the file with the edits from `loaded` to `table`. Without `loaded`, the file gets exactly `table`.
+    pub(super) fn updated(&self, loaded: Option<&Table>, table: &Table) -> Result<Merged, Refusal> {
+        let text = match self.format {
+            InputFormat::Json => Cow::from(rule_text(&self.parsed.table)),
+            InputFormat::Keepalived if !self.has_services() && !self.text.contains('#') => Cow::from(""),
+            _ => Cow::from(self.text),
+        };
+        match loaded {
+            // Without an edit, a large file need not be parsed a second time.
+            Some(loaded) if loaded == table && self.parsed.findings.is_empty() => {
+                let unapplied = changes(table, &self.parsed.table, &Scope::Everything).collect();
+                Ok(Merged { text: text.into_owned(), unapplied, invalid_lines: Vec::new() })
+            }
+            Some(loaded) => merge(&text, loaded, table, self.names).map_err(Refusal::Conflicts),
+            None => Ok(overwrite(&text, table, self.names)),
         }
-        let count = pluralize(self.commented_lines.len(), "comment");
-        Some(format!("had {count}, which the save has erased:\n{}", self.commented_lines.join("\n")))
+    }
+
+    /// Lists the file's rules that `table` lacks. The text continues the file's name.
+    pub(super) fn lost_rules(&self, table: &Table) -> Option<String> {
+        let lost: Vec<_> = changes(table, &self.parsed.table, &Scope::Everything)
+            .filter(|op| !matches!(op, Op::DelService(_) | Op::DelServer(..)))
+            .map(|op| op.to_string())
+            .collect();
+        let count = pluralize(lost.len(), "rule");
+        (!lost.is_empty()).then(|| format!("had {count} that the saved table lacks:\n{}", lost.join("\n")))
     }
 
     /// Describes the timeouts of a JSON file, unless they are the defaults. The text continues the file's name.
@@ -104,47 +112,6 @@ impl OldFile {
              'ipvsctl {}' now and at every boot",
             Op::SetTimeouts(timeouts)
         ))
-    }
-
-    /// Returns the running services and servers that were deleted from the file since its last load or save.
-    fn restored_rules(&self, running: &RunningTable) -> Vec<String> {
-        // A missing or empty file is no edit: a reload refuses it, and advises a save.
-        if self.parsed.table.services.is_empty() {
-            return Vec::new();
-        }
-        let unsaved: BTreeSet<_> = running.unsaved_edits().iter().map(Op::to_string).collect();
-        let mut restored = Vec::new();
-        for op in changes(&self.parsed.table, &running.table(), &Scope::Everything) {
-            let rule = op.to_string();
-            if matches!(op, Op::AddService(..) | Op::AddServer(..)) && !unsaved.contains(&rule) {
-                restored.push(rule);
-            }
-        }
-        restored
-    }
-
-    /// Returns the file's rules that `table` lacks. If the file was loaded into `running`, those are only the invalid
-    /// ones, because the admin has changed the others on purpose since.
-    fn lost_rules(&self, table: &Table, running: Option<&RunningTable>) -> Vec<String> {
-        let mut lost = self.invalid_rules();
-        if running.is_some_and(|running| running.is_loaded(&self.parsed.table)) {
-            return lost;
-        }
-        let (old, new) = (rule_text(&self.parsed.table), rule_text(table));
-        let kept: BTreeSet<_> = new.lines().collect();
-        lost.extend(old.lines().filter(|line| !kept.contains(line)).map(str::to_owned));
-        lost
-    }
-
-    /// Returns the lines that tcpcheck skips at its start.
-    fn invalid_rules(&self) -> Vec<String> {
-        let mut lines = Vec::new();
-        for finding in &self.parsed.findings {
-            if let (Severity::Error, Some(excerpt)) = (finding.severity, &finding.at) {
-                lines.push(excerpt.text.clone());
-            }
-        }
-        lines
     }
 }
 
