@@ -315,7 +315,7 @@ fn a_director_that_skips_the_service_of_a_vip_leaves_that_vip_to_one_that_serves
 
     // Without any line for the VIP, it is a floating address, which health checks do not affect.
     high.write("/etc/rules", other_rules);
-    high.ok("tcpcheck reload");
+    high.ok("tcpcheck reload --force");
     site.expect(high);
 }
 

@@ -129,6 +129,10 @@ pub(crate) fn test<'a>(
     if candidates.is_some() {
         verdicts.extend(test_before_installation(&tested, mode, report));
     }
+    // A file that was edited in place replaces no edit without a confirmation either.
+    if !tested.protects_edits() && !candidates.is_some_and(Candidates::have_given_rules) {
+        verdicts.extend(verdicts::unsaved_edits::dropped(&services.dropped_edits));
+    }
 
     report.tests.extend(verdicts.into_iter().map(|verdict| verdict.under(mode)));
     tested.probed = probed;
@@ -266,13 +270,13 @@ fn sleep(duration: Duration) -> Result<(), CommandError> {
 fn apply(tested: &Tested<'_>, report: &mut Report) -> Result<(), CommandError> {
     let installation = install(tested, report)?;
     report.changed = true;
-    let result = reload();
+    let result = reload(!tested.director.services.dropped_edits.is_empty());
 
     if let (Err(cause), Some(installation)) = (&result, installation) {
         installation.undo(cause)?;
         (report.installed, report.undo) = (Vec::new(), None);
         // One daemon may have accepted the new files. If this fails too, the first error says why.
-        _ = reload();
+        _ = reload(false);
     }
     result?;
 
@@ -283,8 +287,11 @@ fn apply(tested: &Tested<'_>, report: &mut Report) -> Result<(), CommandError> {
     confirm(tested)
 }
 
-fn reload() -> Result<(), CommandError> {
-    commands::run("vrrpd", &["reload", "--all", "--socket", &vrrpd_socket_name()])
+fn reload(drops_edits: bool) -> Result<(), CommandError> {
+    let socket = vrrpd_socket_name();
+    let mut args = vec!["reload", "--all", "--socket", &socket];
+    args.extend(drops_edits.then_some("--force"));
+    commands::run("vrrpd", &args)
 }
 
 fn confirm(tested: &Tested<'_>) -> Result<(), CommandError> {

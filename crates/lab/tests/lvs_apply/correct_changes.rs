@@ -8,7 +8,7 @@ use lvs_core::sys::clock;
 
 use crate::cluster::{Cluster, connect};
 use crate::files::{BOOT_FILES, Files, NEW_VIP, Setup, VIP, append, edit};
-use crate::run::{apply_twice, confirm_twice, lvs_apply};
+use crate::run::{apply_twice, confirm_twice, lvs_apply, with_status};
 use crate::web_server::{Condition, WebServer};
 
 const PROXY_ARP: &str = "/proc/sys/net/ipv4/conf/ens192/proxy_arp";
@@ -81,7 +81,8 @@ fn failing_servers_and_dropped_edits_are_named() {
     host.ok("ipvsctl -e -t 10.0.0.111:80 -r 10.0.0.2:80 -g -w 5");
     wait(10 * SECONDS, "the unsaved edit", || host.tcpcheck_status().unsaved_changes == Some(1));
     edit(host, RULES_FILE, "10.0.0.2:80 -g -w 1", "10.0.0.2:80 -g -w 2");
-    apply_twice(host).lists("changes", &["unsaved edit", "-w 5"]);
+    let run = with_status(host.run("lvs-apply --json --strict --yes"), "applied");
+    run.lists("changes", &["unsaved edit", "-w 5"]);
 
     cluster.prepare_servers(NEW_VIP);
     cluster.servers[0].host.unplug();

@@ -106,6 +106,21 @@ fn changed_file_replaces_the_table_without_a_question() {
 }
 
 #[test]
+fn file_that_was_edited_in_place_is_applied_after_a_save() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    host.ok(&format!("ipvsctl {MAINTENANCE}"));
+    host.write(RULES_FILE, &cluster.files.rules().replace("rr", "wrr"));
+
+    lvs_apply(host, "--strict", "refused").has_test("failed", "removal", MAINTENANCE);
+
+    host.ok("ipvsctl save");
+    lvs_apply(host, "--strict", "applied");
+    let table = kernel_table(host);
+    assert!(table.contains("-s wrr") && table.contains("10.0.0.1:80 -g -w 0"), "{table}");
+}
+
+#[test]
 fn editor_without_a_change_applies_an_edit_in_place_only_once_confirmed() {
     let cluster = Cluster::running(Setup::Recommended);
     let host = &cluster.master.host;

@@ -1,6 +1,7 @@
 //! When a start or reload replaces the running table with the file.
 
 use lab::SECONDS;
+use nix::sys::signal::Signal;
 
 use crate::site::{FILE, Site, WEB, web};
 
@@ -28,12 +29,53 @@ fn edit_after_a_save_survives_a_reload_and_a_crash() {
 }
 
 #[test]
-fn changed_file_replaces_the_table_and_reports_the_dropped_edits() {
+fn no_kind_of_reload_drops_an_edit_and_a_save_keeps_both_changes() {
+    let site = Site::new(&web(&[(1, 1)]));
+    let (daemon, host) = (site.watch(""), &site.director);
+    add(&site, 2);
+    host.write(FILE, &web(&[(1, 5)]));
+
+    daemon.signal(Signal::SIGHUP);
+    daemon.wait_for_line("would drop 1 unsaved edit", 10 * SECONDS);
+    for command in ["tcpcheck reload", "vrrpd reload --all"] {
+        let reload = host.run(command);
+        assert_eq!(reload.status, 1, "{reload}");
+        for part in ["-r 10.0.0.2:80", "'ipvsctl save'", "--force"] {
+            assert!(reload.stderr.contains(part), "{reload}");
+        }
+    }
+    assert_eq!(site.weights(), [(1, 1), (2, 1)]);
+
+    host.ok("ipvsctl save");
+    host.ok("tcpcheck reload");
+    assert_eq!(site.weights(), [(1, 5), (2, 1)]);
+}
+
+#[test]
+fn file_that_has_the_edits_is_loaded_and_force_lasts_for_one_reload() {
+    let site = Site::new(&web(&[(1, 1)]));
+    let (_daemon, host) = (site.watch(""), &site.director);
+    add(&site, 2);
+    host.write(FILE, &web(&[(1, 5), (2, 1)]));
+    host.ok("tcpcheck reload");
+    assert_eq!(site.weights(), [(1, 5), (2, 1)]);
+
+    for weight in [6, 7] {
+        add(&site, 3);
+        host.write(FILE, &web(&[(1, weight)]));
+        assert_eq!(host.run("tcpcheck reload").status, 1);
+        host.ok("vrrpd reload --all --force");
+        assert_eq!(site.weights(), [(1, weight)]);
+    }
+}
+
+#[test]
+fn forced_reload_and_start_replace_the_table_and_report_the_dropped_edits() {
     let site = Site::new(&web(&[(1, 1)]));
     let daemon = site.watch("");
     add(&site, 2);
     site.director.write(FILE, &web(&[(1, 5)]));
-    let reload = site.director.run("tcpcheck reload").to_string();
+    let reload = site.director.run("tcpcheck reload --force").to_string();
     assert!(reload.contains(&format!("dropped: -a {WEB} -r 10.0.0.2:80")), "{reload}");
     assert_eq!(site.weights(), [(1, 5)]);
 

@@ -12,7 +12,7 @@ pub(crate) fn dropped(edits: &[String]) -> Option<Verdict> {
         pluralize(edits.len(), "unsaved edit"),
         edits.first()?
     );
-    let help = "to keep an edit, add it to the rules; 'lvs-apply --edit' shows its line";
+    let help = "to keep an edit, add it to the rules, or run 'ipvsctl save' if they are installed; 'lvs-apply --edit' shows its line";
     Some(Code::Removal.unconfirmed(message).with_help(help))
 }
 

@@ -99,13 +99,38 @@ impl Client {
     /// # Errors
     /// The daemon does not respond, or rejects the request.
     pub fn send(&self, request: &Request) -> Result<String, ClientError> {
-        let timeout = if matches!(request, Request::Reload | Request::ReloadAll) {
-            RELOAD_TIMEOUT
-        } else {
-            self.timeout
+        let timeout = match request {
+            Request::Reload | Request::ReloadAll | Request::ForcedReload | Request::ForcedReloadAll => {
+                RELOAD_TIMEOUT
+            }
+            _ => self.timeout,
         };
         let response = control_socket::request(&self.socket, &request.to_string(), timeout);
         self.decode(request, &response.map_err(|e| self.error(e, timeout))?)
+    }
+
+    /// Reloads the daemon, and returns its report. `force` lets the rules file drop unsaved edits.
+    ///
+    /// # Errors
+    /// The daemon does not respond, or refuses the reload.
+    pub fn reload(&self, force: bool) -> Result<String, ClientError> {
+        self.send_reload(&Request::Reload, force.then_some(&Request::ForcedReload))
+    }
+
+    /// Like [`Self::reload`], and also applies the options file.
+    ///
+    /// # Errors
+    /// The daemon does not respond, or refuses the reload.
+    pub fn reload_all(&self, force: bool) -> Result<String, ClientError> {
+        self.send_reload(&Request::ReloadAll, force.then_some(&Request::ForcedReloadAll))
+    }
+
+    fn send_reload(&self, plain: &Request, forced: Option<&Request>) -> Result<String, ClientError> {
+        match self.send(forced.unwrap_or(plain)) {
+            // Every reload of 0.9.0 is a forced one.
+            Err(ClientError::Unsupported) if forced.is_some() => self.send(plain),
+            result => result,
+        }
     }
 
     /// Begins a roll, or the evacuation of `servers`. The daemon closes the returned connection only when it stops.

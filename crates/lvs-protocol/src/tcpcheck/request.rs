@@ -61,6 +61,10 @@ pub enum Request {
     Reload,
     /// Like `Reload`, and also applies the options file.
     ReloadAll,
+    /// Like `Reload`, even if the rules file drops unsaved edits.
+    ForcedReload,
+    /// Like `ReloadAll`, even if the rules file drops unsaved edits.
+    ForcedReloadAll,
     /// Returns each [`UnprovenService`](super::UnprovenService) as JSON.
     Unproven,
     /// Returns the daemon's [`Invocation`](crate::options_file::Invocation) as JSON.
@@ -201,6 +205,8 @@ impl Request {
             _ if !trusted => return Err(RequestError::Denied),
             ("reload", "") => Self::Reload,
             ("reload", "all") => Self::ReloadAll,
+            ("reload", "force") => Self::ForcedReload,
+            ("reload", "all force") => Self::ForcedReloadAll,
             ("unproven", "") => Self::Unproven,
             ("invocation", "") => Self::Invocation,
             ("services", "") => Self::Services,
@@ -262,6 +268,8 @@ impl fmt::Display for Request {
             Self::SyncRules => f.write_str("sync rules"),
             Self::Reload => f.write_str("reload"),
             Self::ReloadAll => f.write_str("reload all"),
+            Self::ForcedReload => f.write_str("reload force"),
+            Self::ForcedReloadAll => f.write_str("reload all force"),
             Self::Unproven => f.write_str("unproven"),
             Self::Invocation => f.write_str("invocation"),
             Self::Services => f.write_str("services"),

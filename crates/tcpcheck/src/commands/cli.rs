@@ -5,7 +5,7 @@ use lvs_core::runtime::cli::CompletionsArgs;
 use lvs_protocol::help::{Group, MAX_COLUMNS, group_subcommands};
 use lvs_protocol::options_file::{CheckCommand, Daemon, default_config};
 
-use crate::commands::client::{SocketArgs, StatusArgs};
+use crate::commands::client::{ReloadArgs, SocketArgs, StatusArgs};
 use crate::commands::drain::DrainArgs;
 use crate::commands::drain::resume::ResumeArgs;
 use crate::commands::explain::ExplainArgs;
@@ -85,7 +85,7 @@ Examples:
     Explain(ExplainArgs),
     /// Reload the daemon's configuration and report the result
     #[command(after_help = "Example: tcpcheck reload")]
-    Reload(SocketArgs),
+    Reload(ReloadArgs),
     /// Validate a configuration and the daemon's options
     #[command(after_help = "This reads a keepalived.conf, rule lines or JSON, and changes nothing.\n\
         Exit status: 0 valid, 1 warnings with --strict, 2 errors.\n\n\

@@ -30,6 +30,16 @@ impl SocketArgs {
     }
 }
 
+/// The arguments of `tcpcheck reload`.
+#[derive(Debug, Args)]
+pub(crate) struct ReloadArgs {
+    /// Load a changed rules file even if that drops unsaved edits of the table
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    target: SocketArgs,
+}
+
 /// The arguments of `tcpcheck status`.
 #[derive(Debug, Args)]
 pub(crate) struct StatusArgs {
@@ -108,16 +118,16 @@ pub(crate) fn metrics(args: &SocketArgs) -> anyhow::Result<u8> {
 /// the default socket, it sends SIGHUP instead.
 ///
 /// # Errors
-/// Fails if the daemon does not respond or the configuration is invalid.
-pub(crate) fn reload(args: &SocketArgs) -> anyhow::Result<u8> {
+/// Fails if the daemon does not respond or refuses the configuration.
+pub(crate) fn reload(ReloadArgs { force, target }: &ReloadArgs) -> anyhow::Result<u8> {
     let main = std::env::var("MAINPID").ok().and_then(|pid| pid.parse().ok());
-    let daemon = args.client()?;
-    if let Some(main) = main.filter(|_| args.socket.is_none() && !daemon.socket.exists()) {
+    let daemon = target.client()?;
+    if let Some(main) = main.filter(|_| !force && target.socket.is_none() && !daemon.socket.exists()) {
         kill(Pid::from_raw(main), Signal::SIGHUP)?;
         Results::print(&format!("sent SIGHUP to process {main}; see its log for the result of the reload\n"));
         return Ok(0);
     }
-    print_response(&daemon.send(&Request::Reload)?);
+    print_response(&daemon.reload(*force)?);
     Ok(0)
 }
 

@@ -16,6 +16,8 @@ pub(super) struct Source {
     pub options: Option<RunningOptions>,
     /// What the next reload applies.
     pub reload_scope: Scope,
+    /// True if the next reload may drop unsaved edits.
+    pub is_reload_forced: bool,
     pub loaded: Option<LoadedConfig>,
     pub findings: KnownFindings,
     pub dump_files: DumpFiles,
@@ -27,6 +29,7 @@ impl Source {
             args,
             options: None,
             reload_scope: Scope::Config,
+            is_reload_forced: false,
             loaded: None,
             findings: KnownFindings::default(),
             dump_files: DumpFiles::default(),

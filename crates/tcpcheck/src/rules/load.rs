@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{self, PathBuf};
 
-use anyhow::{anyhow, ensure};
+use anyhow::{anyhow, bail, ensure};
 use log::Level;
 use lvs_core::conf::model::Target;
 use lvs_core::conf::{Config, Parsed};
@@ -56,11 +56,26 @@ pub(crate) struct RulesReload {
     /// The running table as it was stored when the lock was taken, unless it was unreadable.
     stored: Option<RunningTable>,
     access: Access,
+    /// True if the file may drop unsaved edits.
+    is_forced: bool,
+}
+
+/// Loading the file would drop unsaved edits.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{file} has changed, and loading it would drop {}:\n{}\n\
+     help: to keep the changes of both, run 'ipvsctl save' first; to drop these edits: tcpcheck reload --force",
+    pluralize(edits.len(), "unsaved edit"),
+    shortened(edits.iter().map(Op::to_string).collect()).collect::<Vec<_>>().join("\n")
+)]
+struct UnsavedEdits {
+    file: String,
+    edits: Vec<Op>,
 }
 
 impl RulesReload {
     /// Reads the file, and waits for a running edit. Call it outside the event loop.
-    pub(crate) fn read(mut store: Store, path: &str) -> anyhow::Result<Self> {
+    pub(crate) fn read(mut store: Store, path: &str, is_forced: bool) -> anyhow::Result<Self> {
         // The file is read without the lock, which a blocked read would hold forever.
         loop {
             let before = store.read().unwrap_or_default();
@@ -68,7 +83,7 @@ impl RulesReload {
             let access = store.lock()?;
             let stored = store.read().unwrap_or_default();
             if before.zip(stored.as_ref()).is_none_or(|(before, stored)| stored.has_same_save_as(&before)) {
-                return Ok(Self { resolved, store, stored, access });
+                return Ok(Self { resolved, store, stored, access, is_forced });
             }
         }
     }
@@ -160,7 +175,11 @@ impl Rules {
         let mut running = self.running().clone();
         running.follow_hosts(&file.table, &hosts);
         let mut notes = describe_access(&reload.access);
-        notes.extend(merge(&mut running, &mut file, host)?);
+        let (lines, dropped) = merge(&mut running, &mut file, host)?;
+        if !dropped.is_empty() && !reload.is_forced && self.settings.is_editable {
+            bail!(UnsavedEdits { file: running.file, edits: dropped });
+        }
+        notes.extend(lines);
         claim(running.table())?;
         self.replica.replace(running, &reload.access)?;
         self.timeouts = file.timeouts;
@@ -180,7 +199,7 @@ fn merge_at_start(
     running.undo_clear();
     let merged = Resolved::read(path, running.hosts()).and_then(|Resolved { mut file, hosts, .. }| {
         running.follow_hosts(&file.table, &hosts);
-        notes.extend(merge(running, &mut file, host)?);
+        notes.extend(merge(running, &mut file, host)?.0);
         Ok(file)
     });
     match merged {
@@ -197,12 +216,13 @@ fn merge_at_start(
     }
 }
 
-/// Merges the file without the services of other daemons, which a save includes. Returns messages for the admin.
+/// Merges the file without the services of other daemons, which a save includes. Returns messages for the admin, and the
+/// edits that are dropped.
 fn merge(
     running: &mut RunningTable,
     file: &mut TableFile,
     host: &HostServices,
-) -> Result<LogLines, EmptyFile> {
+) -> Result<(LogLines, Vec<Op>), EmptyFile> {
     let services = &mut file.table.services;
     let mut omitted: Vec<_> =
         services.keys().copied().filter(|key| host.of_other_daemons.contains(key)).collect();
@@ -224,7 +244,7 @@ fn merge(
     let mut notes: LogLines = shortened(lines).map(|line| (Level::Warn, line)).collect();
     let dropped = running.merge(file, &host.in_kernel)?;
     notes.extend(describe_merge(running, &dropped));
-    Ok(notes)
+    Ok((notes, dropped))
 }
 
 fn describe_access(access: &Access) -> LogLines {

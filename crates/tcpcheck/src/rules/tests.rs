@@ -56,6 +56,7 @@ enum Task {
     TakeEdits,
     Resync,
     Reload,
+    ForcedReload,
     Check,
 }
 
@@ -66,7 +67,13 @@ fn any_step() -> impl Strategy<Value = Step> {
         3 => (1..4u8).prop_map(Edit::Delete),
         1 => Just(Edit::Clear),
     ];
-    let task = proptest::sample::select(vec![Task::TakeEdits, Task::Resync, Task::Reload, Task::Check]);
+    let task = proptest::sample::select(vec![
+        Task::TakeEdits,
+        Task::Resync,
+        Task::Reload,
+        Task::ForcedReload,
+        Task::Check,
+    ]);
     prop_oneof![
         12 => edit.prop_map(Step::Ipvsctl),
         1 => Just(Step::KillIpvsctl),
@@ -383,8 +390,9 @@ impl Host {
                 }
             }
             Task::Resync => daemon.resync(self.now),
-            Task::Reload => {
-                let reload = RulesReload::read(self.store(), &self.file()).unwrap();
+            Task::Reload | Task::ForcedReload => {
+                let is_forced = matches!(task, Task::ForcedReload);
+                let reload = RulesReload::read(self.store(), &self.file(), is_forced).unwrap();
                 return Stage::Reload(reload.into(), weight_in(&self.in_file(), endpoint(SERVER_OF_FILE)));
             }
             Task::Check => daemon.check(&self.failed, self.now),

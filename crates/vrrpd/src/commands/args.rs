@@ -145,6 +145,9 @@ pub(super) enum Subcommands {
         /// Also fail if an option is not applied, no server passes a changed check, or a removed VIP still has a service
         #[arg(long, requires = "all", conflicts_with = "pid")]
         strict: bool,
+        /// Load a changed rules file even if that drops unsaved edits of the table
+        #[arg(long, requires = "all", conflicts_with = "pid")]
+        force: bool,
         /// Reload the keepalived command that has this process ID
         #[arg(long, conflicts_with_all = ["all", "socket"], value_parser = clap::value_parser!(i32).range(1..))]
         pid: Option<i32>,

@@ -60,7 +60,9 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Subcommands::Resume { args, wait }) => finish(run_resume(&args, wait)),
         Some(Subcommands::Garp(args)) => client::execute(&args.target.socket, &Command::Garp(args.instance)),
         Some(Subcommands::Reload { pid: Some(pid), .. }) => reload::process(pid),
-        Some(Subcommands::Reload { all: true, strict, target, .. }) => reload::all(&target.socket, strict),
+        Some(Subcommands::Reload { all: true, strict, force, target, .. }) => {
+            reload::all(&target.socket, strict, force)
+        }
         Some(Subcommands::Reload { target, .. }) => reload::one(&target.socket),
         Some(Subcommands::Flush { config, id, braces, as_keepalived, target }) => {
             id.apply();

@@ -83,6 +83,7 @@ fn read(
     mut args: WatchArgs,
     options: Option<&RunningOptions>,
     scope: Scope,
+    is_forced: bool,
     old: CurrentConfig,
 ) -> anyhow::Result<Reload> {
     let Reloaded { new, response } = match options {
@@ -100,7 +101,7 @@ fn read(
     let drain_file = args.drain_file.as_deref().map(DrainFile::read_valid).transpose()?;
     let input = ReloadInput { loaded, drain_file, new_options };
     if args.rules.is_some() {
-        let reload = RulesReload::read(Store::create()?, &args.config)?;
+        let reload = RulesReload::read(Store::create()?, &args.config, is_forced)?;
         require_schedulers(&mut Client::open()?, reload.table())?;
         return Ok(Reload { services: Services::Rules(reload.into(), input.into()), response });
     }
@@ -154,8 +155,9 @@ impl Daemon {
         self.adopt_outside_edits_now(clock::now());
         let (args, current) = (self.source.args.clone(), self.monitor.current());
         let (options, scope) = (self.source.options.clone(), std::mem::take(&mut self.source.reload_scope));
+        let is_forced = std::mem::take(&mut self.source.is_reload_forced);
         self.runtime.load_config(clock::now(), move || {
-            read(args, options.as_ref(), scope, current).map_err(|e| e.to_string())
+            read(args, options.as_ref(), scope, is_forced, current).map_err(|e| e.to_string())
         });
     }
 
@@ -354,7 +356,8 @@ mod tests {
 
         daemon.monitor.observe(0, Outcome::Fail(Reason::Refused), now);
         write([81, 80]);
-        let reload = read(daemon.source.args.clone(), None, Scope::Config, daemon.monitor.current()).unwrap();
+        let reload =
+            read(daemon.source.args.clone(), None, Scope::Config, false, daemon.monitor.current()).unwrap();
         daemon.reload(Ok(reload), now).unwrap();
         daemon.notify.finish();
         let end = clock::now() + Duration::from_secs(10);

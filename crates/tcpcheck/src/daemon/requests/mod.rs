@@ -57,8 +57,8 @@ impl Daemon {
             Request::Snmp => self.snmp_objects(),
             Request::Entries(server) => format_entries(monitor, server),
             Request::Resets => serde_json::to_string(&monitor.options().resets_connections())?,
-            Request::Reload | Request::ReloadAll => {
-                self.request_reload(client, request == Request::ReloadAll);
+            Request::Reload | Request::ReloadAll | Request::ForcedReload | Request::ForcedReloadAll => {
+                self.request_reload(client, &request);
                 return Ok(None);
             }
             Request::Unproven => serde_json::to_string(&changed_checks::unproven_services(
@@ -133,10 +133,11 @@ impl Daemon {
         }
     }
 
-    fn request_reload(&mut self, client: u64, includes_options: bool) {
-        if includes_options {
+    fn request_reload(&mut self, client: u64, request: &Request) {
+        if matches!(request, Request::ReloadAll | Request::ForcedReloadAll) {
             self.source.reload_scope = Scope::All;
         }
+        self.source.is_reload_forced |= matches!(request, Request::ForcedReload | Request::ForcedReloadAll);
         self.runtime.request_reload(Some(client));
     }
 

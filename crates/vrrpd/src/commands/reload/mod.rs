@@ -31,9 +31,9 @@ pub(super) fn one(socket: &str) -> ExitCode {
 }
 
 /// Runs `vrrpd reload --all`. `socket` names the vrrpd to reload if no `keepalived` command runs.
-pub(super) fn all(socket: &str, is_strict: bool) -> ExitCode {
+pub(super) fn all(socket: &str, is_strict: bool, force: bool) -> ExitCode {
     let mut verification = is_strict.then(|| Verification::new(socket));
-    let results = match reload_each(socket, verification.as_mut()) {
+    let results = match reload_each(socket, force, verification.as_mut()) {
         Ok(results) if results.is_empty() => {
             return fail(&anyhow!(
                 "neither vrrpd nor tcpcheck runs here\nhelp: {}",
@@ -73,7 +73,11 @@ pub(super) fn process(pid: i32) -> ExitCode {
     }))
 }
 
-fn reload_each(socket: &str, verification: Option<&mut Verification<'_>>) -> Result<Vec<Result<String>>> {
+fn reload_each(
+    socket: &str,
+    force: bool,
+    verification: Option<&mut Verification<'_>>,
+) -> Result<Vec<Result<String>>> {
     // Only the parent can start or stop a daemon that the new configuration adds or removes.
     let parents = parent_socket::running(None)?;
     if !parents.is_empty() {
@@ -81,7 +85,7 @@ fn reload_each(socket: &str, verification: Option<&mut Verification<'_>>) -> Res
     }
     // A new VIP needs its services and checks first, so vrrpd keeps its options if tcpcheck has failed.
     let mut results: Vec<_> =
-        tcpcheck::Client::all(TIMEOUT).filter_map(|daemon| reload_tcpcheck(&daemon)).collect();
+        tcpcheck::Client::all(TIMEOUT).filter_map(|daemon| reload_tcpcheck(&daemon, force)).collect();
     if let Some(verification) = verification {
         verification.before_vrrpd();
     }
@@ -99,8 +103,8 @@ fn reload(name: &str, path: &Path, command: &Command) -> Option<Result<String>> 
     })
 }
 
-fn reload_tcpcheck(daemon: &tcpcheck::Client) -> Option<Result<String>> {
-    match daemon.send(&tcpcheck::Request::ReloadAll) {
+fn reload_tcpcheck(daemon: &tcpcheck::Client, force: bool) -> Option<Result<String>> {
+    match daemon.reload_all(force) {
         Err(tcpcheck::ClientError::NotRunning(_)) => None,
         result => Some(result.context("tcpcheck")),
     }
