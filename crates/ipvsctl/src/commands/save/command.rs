@@ -102,7 +102,9 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     of_file.into_iter().for_each(running_table::record_save);
     drop(turn);
 
-    Results::print(&format!("saved {} to {path}\n", selection.summary()));
+    let is_complete = merged.unapplied.is_empty();
+    let saved = if is_complete { selection.summary() } else { "the table's edits".to_owned() };
+    Results::print(&format!("saved {saved} to {path}\n"));
     if let Some(note) = selection.note_on_omitted(path) {
         print_error("ipvsctl", note);
     }
@@ -122,7 +124,10 @@ fn differences(Merged { unapplied, invalid_lines, .. }: &Merged) -> Vec<String> 
     if !unapplied.is_empty() {
         let count = pluralize(unapplied.len(), "unapplied change");
         let lines: Vec<_> = unapplied.iter().map(ToString::to_string).collect();
-        texts.push(format!("keeps {count}, for 'lvs-apply' or the next start:\n{}", lines.join("\n")));
+        texts.push(format!(
+            "keeps {count}, for 'lvs-apply' or the next start; --force drops that:\n{}",
+            lines.join("\n")
+        ));
     }
     if !invalid_lines.is_empty() {
         let count = pluralize(invalid_lines.len(), "invalid line");

@@ -79,7 +79,7 @@ fn failure_lists_status_of_each_operation() {
     assert!(text.contains("1 of 5 operations failed"), "{text}");
     assert!(text.contains("done      -a -t 10.0.0.1:80 -r 10.0.1.9:80"), "{text}");
     assert!(text.contains("FAILED    -A -t 10.0.0.1:82 -s bogus: scheduler 'bogus' is unknown"), "{text}");
-    assert!(text.contains("--rollback"), "{text}");
+    assert!(text.contains("--no-rollback"), "{text}");
     assert_eq!(kernel.fake.table, table(&[(80, &[9]), (81, &[1])]));
 }
 
@@ -110,7 +110,7 @@ fn signal_stops_after_current_batch() {
     assert_eq!(failure.status(), 1);
     assert!(text.starts_with("ended by SIGINT: 512 of 599 operations were done"), "{text}");
     assert_eq!((text.matches("\n  done ").count(), text.matches("\n  not done ").count()), (512, 87));
-    assert!(text.contains("--rollback"), "{text}");
+    assert!(text.contains("--no-rollback"), "{text}");
     assert_eq!(kernel.table.services.len(), 513);
 }
 

@@ -103,7 +103,7 @@ fn spell((service, server): (u8, u8), value: u8, style: u8) -> String {
     let comment = format!("# note {service}.{server}");
     match (server, (style >> server).wrapping_add(service) % 3) {
         (0, 0) => format!("-A -t 10.0.0.10{service}:80 -s rr -p {value}"),
-        (0, _) => format!("\n{comment}\nipvsadm -A -t host10{service}:http -p {value}"),
+        (0, _) => format!("\n{comment}\nipvsadm -A -t host10{service}:http -p {value} --scheduler rr"),
         (_, 0) => format!("-a -t 10.0.0.10{service}:80 -r 10.0.0.{server}:80 -g -w {value}"),
         (_, 1) => format!("  -a -t host10{service}:http -r host{server} --weight  {value}  {comment}"),
         _ => format!("{comment}\n\t-at host10{service}:80 -w{value} -r host{server}"),
