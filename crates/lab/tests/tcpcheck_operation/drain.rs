@@ -142,7 +142,7 @@ fn resume_does_not_wait_for_suspended_checks() {
 
 #[test]
 fn resumed_server_gets_clients_only_after_a_new_check() {
-    let director = Director::new(&two_servers("").replace("retry 1\n", "retry 1000\n"));
+    let director = Director::new(&two_servers("").replace("retry 1\n", "retry 10\n"));
     let (first, _second) = (director.serve(1001), director.serve(1002));
     let (host, _watch) = (&director.host, director.watch(""));
     host.ok("tcpcheck resume 10.0.0.1 10.0.0.2 --wait 5s");
@@ -157,6 +157,15 @@ fn resumed_server_gets_clients_only_after_a_new_check() {
 
     let first = director.serve(1001);
     wait(10 * SECONDS, "the server returns", has_clients);
+
+    // A fault that is shorter than the retries must not take the server down, which would move the clients that it still has.
+    host.ok("tcpcheck drain 10.0.0.1");
+    first.kill();
+    let resume = host.spawn("tcpcheck resume 10.0.0.1");
+    wait(5 * SECONDS, "a failed attempt", || host.ok("tcpcheck status").contains("refused"));
+    let first = director.serve(1001);
+    assert_eq!(resume.wait_for_exit(10 * SECONDS), 0);
+    assert!(has_clients() && !resume.log().contains("is down"), "{}", resume.log());
 
     host.ok("tcpcheck drain 10.0.0.1");
     first.kill();

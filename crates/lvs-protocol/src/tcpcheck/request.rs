@@ -98,7 +98,7 @@ pub enum Request {
     Confirmations,
     /// Names a check of the server that has passed no attempt begun within this time. The response is empty if all have.
     Checked(Drained, Duration),
-    /// Starts each check of these drained servers that has not decided since this time, and lets its next attempt decide.
+    /// Starts each check of these drained servers that has neither passed nor failed for good since this time.
     /// Names one of those checks. The response is empty if there is none.
     Recheck(Vec<Drained>, Time),
     /// Names a service in which the server gets no new clients. The response is empty if there is none.

@@ -41,7 +41,7 @@ pub(crate) enum Verdict {
 pub(crate) struct CheckState {
     schedule: Arc<Schedule>,
     up: bool,
-    /// True while `up` is an assumption: until the first attempt has finished, or the one that precedes a resume.
+    /// True until the first attempt has finished. Until then, `up` is an assumption.
     assumed: bool,
     /// The number of consecutive failed attempts.
     failures: u32,
@@ -115,11 +115,11 @@ impl CheckState {
         if self.failures == 0 { self.last_pass_began > time } else { !self.up && self.last_failure > time }
     }
 
-    /// Makes the next attempt due now. If it fails, the server is down without retries, which would only protect clients
-    /// that a drained server does not get.
-    pub(crate) fn decide_at_once(&mut self, now: Time) {
-        self.assumed |= self.up;
-        self.due = now;
+    /// Makes the next attempt due now, unless one has failed after `time`. Retries keep their delay.
+    pub(crate) fn hasten(&mut self, time: Time, now: Time) {
+        if self.last_failure <= time {
+            self.due = now;
+        }
     }
 
     /// Returns when the latest passed attempt began.

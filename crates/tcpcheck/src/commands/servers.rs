@@ -62,7 +62,7 @@ pub(crate) fn wait_for_all(
     }
 }
 
-/// Runs each check of the drained servers now, and waits for that attempt. A server that fails it is down afterwards.
+/// Runs each check of the drained servers now, and waits until it has passed, or has taken its server down.
 pub(super) fn recheck(daemon: &Client, servers: &[Drained], wait: &Wait) -> anyhow::Result<()> {
     let started = clock::now();
     for servers in servers.chunks(MAX_SERVERS) {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use lvs_core::runtime::cli::Wait;
 use lvs_core::sys::clock;
@@ -15,7 +15,7 @@ use crate::commands::other_addresses::Machines;
 use crate::commands::other_directors::{report_confirmations, warn_of_different_drains};
 use crate::commands::servers::{ServersArgs, recheck, wait_for_all};
 
-/// How long to wait for one attempt of each check. Attempts have their own timeouts, which are rarely this long.
+/// How long to wait for the result of each check. Its attempts and retries rarely take this long.
 const RECHECK_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The arguments of `tcpcheck resume`.
@@ -42,7 +42,8 @@ pub(crate) fn run(args: &ResumeArgs) -> Result<u8> {
     let machines = if args.force {
         Machines::read(&daemon)?
     } else {
-        check(&daemon, args, &wait).context("nothing is resumed")?
+        check(&daemon, args, &wait)
+            .map_err(|e| anyhow!("nothing is resumed: {e:#}; --force skips the checks"))?
     };
 
     let all =

@@ -107,7 +107,6 @@ impl Daemon {
 
     fn adopt_drains(&mut self, drains: DrainList, changed: &[Drained], now: Time) {
         // The other director may have seen a resumed server pass, and drain the next one long before the next check here.
-        // Or it has seen the server fail, and then this director must not give it clients during the retries.
         let resumed: Vec<_> = changed.iter().copied().filter(|server| !drains.covers(*server)).collect();
         self.recheck(&resumed, now, now);
 
@@ -118,12 +117,13 @@ impl Daemon {
 
     /// Starts the checks of drained servers that have not decided after `since`. Names one of them, or returns an empty string.
     pub(super) fn recheck(&mut self, servers: &[Drained], since: Time, now: Time) -> String {
-        let checks = self.monitor.hasten_checks(servers, since, now);
-        for number in &checks {
-            self.checks.engine.schedule(*number, now);
+        let mut pending = None;
+        for number in self.monitor.hasten_checks(servers, since, now) {
+            let Some(check) = self.monitor.checks.get(number) else { continue };
+            self.checks.engine.schedule(number, check.state.due());
+            pending.get_or_insert_with(|| check.key.task.to_string());
         }
-        let first = checks.first().and_then(|number| self.monitor.checks.get(*number));
-        first.map(|check| check.key.task.to_string()).unwrap_or_default()
+        pending.unwrap_or_default()
     }
 
     pub(super) fn describe_for_roll(&self, server: Drained) -> Result<String> {

@@ -23,8 +23,7 @@ impl Monitor {
         self.drains.evacuated().iter().filter(|server| self.services.with_server(**server).next().is_some())
     }
 
-    /// Lets the next attempt decide each running check of drained servers that has not decided after `since`. Returns their
-    /// numbers.
+    /// Hastens the running checks of drained servers that have not decided after `since`, and returns their numbers.
     ///
     /// A check whose attempts are inconclusive, such as a script that cannot start, would never decide, so it is left out.
     pub(crate) fn hasten_checks(&mut self, selected: &[Drained], since: Time, now: Time) -> BTreeSet<u32> {
@@ -45,7 +44,7 @@ impl Monitor {
         checks.retain(|number| self.checks.get(*number).is_some_and(is_undecided));
         for number in &checks {
             if let Some(check) = self.checks.get_mut(*number) {
-                check.state.decide_at_once(now);
+                check.state.hasten(since, now);
             }
         }
         checks
