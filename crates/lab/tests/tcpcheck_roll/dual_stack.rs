@@ -143,6 +143,10 @@ fn address_includes_the_other_family_unless_it_has_a_port() {
     let output = director.run("tcpcheck drain 10.0.0.1:80");
     assert!(output.stderr.contains("2001:db8::1 has the same MAC address as 10.0.0.1"), "{output}");
     assert_eq!(drained_addresses(&director), "10.0.0.1:80");
+
+    director.ok("tcpcheck drain 2001:db8::1");
+    director.ok("tcpcheck resume 2001:db8::1");
+    assert_eq!(drained_addresses(&director), "10.0.0.1:80");
 }
 
 #[test]

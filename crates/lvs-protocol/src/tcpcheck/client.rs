@@ -13,7 +13,7 @@ use lvs_core::runtime::ownership::service_owner;
 use lvs_core::sys::process::permission_hint::permission_hint;
 use serde::de::DeserializeOwned;
 
-use super::{Drained, Request, RequestError, RollState, Status, UnprovenService, rule_line};
+use super::{AddressDrain, Drained, Request, RequestError, RollState, Status, UnprovenService, rule_line};
 use crate::DAEMON_TOO_OLD;
 use crate::config_source::how_to_start;
 use crate::daemon_units::unit::Daemon;
@@ -191,6 +191,14 @@ impl Client {
     /// The daemon does not respond, does not know the server, or does not allow a roll.
     pub fn roll_state(&self, server: Drained) -> Result<RollState, ClientError> {
         self.read_json(&Request::RollState(server))
+    }
+
+    /// Returns how the address of a server is drained.
+    ///
+    /// # Errors
+    /// The daemon does not respond.
+    pub fn address_drain(&self, server: Drained) -> Result<AddressDrain, ClientError> {
+        self.read_json(&Request::AddressDrain(server))
     }
 
     /// Returns the services in which no server has passed the checks that a reload has changed.

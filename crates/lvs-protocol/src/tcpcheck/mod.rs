@@ -11,7 +11,7 @@ mod vip_report;
 
 pub use client::{Client, ClientError, encode_response};
 pub use request::{Guard, Request, RequestError, WARNING_PREFIX, rule_line};
-pub use roll_state::{CheckHistory, DrainOwner, FailureTimes, RollState};
+pub use roll_state::{AddressDrain, CheckHistory, DrainOwner, FailureTimes, RollState};
 pub use service_name::ServiceName;
 pub use silent_vip::{CheckResult, SilentVip};
 pub use status::{Check, Connections, Outage, Server, Service, Status, Symptom, UnusedCheck};

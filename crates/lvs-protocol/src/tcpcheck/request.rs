@@ -105,6 +105,8 @@ pub enum Request {
     Serving(Drained),
     /// Returns the server's [`RollState`](super::RollState) as JSON.
     RollState(Drained),
+    /// Returns the [`AddressDrain`](super::AddressDrain) of the server's address as JSON.
+    AddressDrain(Drained),
     /// Drains a server on behalf of a roll, if every service keeps its quorum.
     RollDrain(Drained),
     /// Begins a roll, or the evacuation of these servers. It lasts until the client closes the connection.
@@ -235,6 +237,7 @@ impl Request {
             }
             ("serving", server) => Self::Serving(server.parse()?),
             ("roll-state", server) => Self::RollState(server.parse()?),
+            ("address-drain", server) => Self::AddressDrain(server.parse()?),
             ("roll-drain", server) => Self::RollDrain(server.parse()?),
             ("attend", "") => Self::Attend(Vec::new()),
             ("attend", list) => Self::Attend(servers(list)?),
@@ -289,6 +292,7 @@ impl fmt::Display for Request {
             Self::Recheck(servers, since) => write!(f, "recheck {} {}", list(servers), since.as_nanos()),
             Self::Serving(server) => write!(f, "serving {server}"),
             Self::RollState(server) => write!(f, "roll-state {server}"),
+            Self::AddressDrain(server) => write!(f, "address-drain {server}"),
             Self::RollDrain(server) => write!(f, "roll-drain {server}"),
             Self::Attend(servers) => f.write_str(format!("attend {}", list(servers)).trim_end()),
             Self::JoinRoll { servers, guard } => write!(f, "join-roll {}{}", list(servers), guard.suffix()),

@@ -10,9 +10,6 @@ use serde::{Deserialize, Serialize};
 pub struct RollState {
     /// Who has drained the server or one of its ports.
     pub drained_by: Option<DrainOwner>,
-    /// True if a roll is running on this host, and has drained the server or one of its ports.
-    #[serde(default)]
-    pub is_being_rolled: bool,
     /// True if the server is up, and the last attempt of none of its checks has failed.
     pub is_passing: bool,
     /// How the server's checks have failed.
@@ -70,6 +67,17 @@ impl FailureTimes {
         self.first_503 = self.first_503.max(times.first_503);
         self.down_without_503 = self.down_without_503.max(times.down_without_503);
     }
+}
+
+/// How an address is drained.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AddressDrain {
+    /// None of its ports is drained.
+    None,
+    /// A drain has named the address without a port.
+    Whole,
+    /// A running roll has drained the address or one of its ports, or another drain has named only ports.
+    Separate,
 }
 
 /// The origin of a drain.

@@ -12,7 +12,7 @@ use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::options_file::is_reset_after_running;
-use lvs_protocol::tcpcheck::{Client, DrainMode, Guard, Request};
+use lvs_protocol::tcpcheck::{AddressDrain, Client, DrainMode, Guard, Request};
 
 use super::attendance::{is_in_roll, joins_roll};
 use super::client::{print_response, warn};
@@ -114,7 +114,11 @@ fn warn_of_returning_clients(left: RemainingConnections) {
 pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
     let daemon = args.change.daemon.client()?;
     let (named, machines) = (&args.change.servers, Machines::read(&daemon)?);
-    let all = args.change.with(machines.include_twins(&daemon, named, |_| true))?;
+    let all = args.change.with(machines.include_twins(
+        &daemon,
+        named,
+        &[AddressDrain::None, AddressDrain::Whole],
+    )?)?;
     machines.warn_of_other_addresses(&all.servers);
     if args.evacuate {
         return evacuate::run(&all, args.wait.unwrap_or(EVACUATION_TIMEOUT)).map(|()| 0);

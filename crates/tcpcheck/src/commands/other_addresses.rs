@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use lvs_core::addr::{Endpoint, Family, Mac};
 use lvs_core::sys::output::Results;
 use lvs_core::sys::rtnl::Rtnl;
-use lvs_protocol::tcpcheck::{Client, Drained};
+use lvs_protocol::tcpcheck::{AddressDrain, Client, Drained};
 
 use super::client::warn;
 use crate::scale_out::by_vip::LocalVips;
@@ -54,10 +54,6 @@ impl Machines {
         Ok(machines)
     }
 
-    pub(super) fn is_drained(&self, address: IpAddr) -> bool {
-        self.drained.contains(&address)
-    }
-
     /// Iterates over the other real servers of the machine that has `address`.
     fn others(&self, address: IpAddr) -> impl Iterator<Item = IpAddr> {
         let machine = self.by_address.get(&address);
@@ -74,29 +70,29 @@ impl Machines {
         }
     }
 
-    /// Returns the `wanted` twins of the `named` servers, and says that they are included.
+    /// Returns the twins of the `named` servers that have one of the `wanted` drains, and says that they are included.
     ///
-    /// A roll's update command may drain and resume the other address of its server, so those of a running roll are left out.
+    /// No caller wants one that is drained separately: a resume would end an admin's drain of a port, or that of a roll.
     pub(super) fn include_twins(
         &self,
         daemon: &Client,
         named: &[Drained],
-        wanted: impl Fn(IpAddr) -> bool,
-    ) -> Vec<Drained> {
-        let is_being_rolled = |twin| daemon.roll_state(twin).is_ok_and(|state| state.is_being_rolled);
+        wanted: &[AddressDrain],
+    ) -> anyhow::Result<Vec<Drained>> {
         let mut twins = Vec::new();
         for &server in named {
-            let Some(twin) = self.twin(server).filter(|twin| wanted(*twin)).map(Drained::Host) else {
-                continue;
-            };
-            if !named.contains(&twin) && !twins.contains(&twin) && !is_being_rolled(twin) {
+            let Some(twin) = self.twin(server).map(Drained::Host) else { continue };
+            if !named.contains(&twin)
+                && !twins.contains(&twin)
+                && wanted.contains(&daemon.address_drain(twin)?)
+            {
                 Results::print(&format!(
                     "{twin} is included, because it belongs to the same machine as {server}\n"
                 ));
                 twins.push(twin);
             }
         }
-        twins
+        Ok(twins)
     }
 
     /// Returns the drained addresses of unknown machines, if they may be twins of the `named` servers.

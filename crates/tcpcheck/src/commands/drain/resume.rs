@@ -7,7 +7,7 @@ use clap::Args;
 use lvs_core::runtime::cli::Wait;
 use lvs_core::sys::clock;
 use lvs_core::time::parse_duration;
-use lvs_protocol::tcpcheck::{Client, Drained, Request};
+use lvs_protocol::tcpcheck::{AddressDrain, Client, Drained, Request};
 
 use super::change;
 use crate::commands::client::warn;
@@ -46,8 +46,7 @@ pub(crate) fn run(args: &ResumeArgs) -> Result<u8> {
             .map_err(|e| anyhow!("nothing is resumed: {e:#}; --force skips the checks"))?
     };
 
-    let all =
-        named.with(machines.include_twins(&daemon, &named.servers, |twin| machines.is_drained(twin)))?;
+    let all = named.with(machines.include_twins(&daemon, &named.servers, &[AddressDrain::Whole])?)?;
     change(&daemon, &Request::Resume(all.servers.clone()))?;
     if report_confirmations(&daemon, &all.servers).is_none() {
         warn_of_different_drains();

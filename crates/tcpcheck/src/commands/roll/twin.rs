@@ -26,12 +26,12 @@ impl Twin {
         Ok((before.drained_by != Some(DrainOwner::Other)).then_some(Self { server, before }))
     }
 
-    /// Drains the address, unless a service needs it. One that is down is needed by none, because the update may repair it.
+    /// Drains the address, unless a service needs it.
     pub(super) fn drain(&self, daemon: &Client) -> Result<()> {
         let server = self.server;
         daemon.send(&Request::CanMove(vec![server]))?;
-        let guard = if self.before.history.is_down { Guard::Off } else { Guard::Redundant };
-        let Err(error) = daemon.send(&Request::JoinRoll { servers: vec![server], guard }) else {
+        let request = Request::JoinRoll { servers: vec![server], guard: Guard::Redundant };
+        let Err(error) = daemon.send(&request) else {
             return Ok(());
         };
         Err(match daemon.roll_state(server)?.needed_by {

@@ -1,13 +1,14 @@
 //! Changes the drain list for a command, for another director, or after a roll has stopped.
 
+use std::net::IpAddr;
+
 use anyhow::{Result, bail, ensure};
 use lvs_core::time::Time;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::shared_drains::FromVrrpd;
-use lvs_protocol::tcpcheck::{Drained, RequestError, RollState, WARNING_PREFIX};
+use lvs_protocol::tcpcheck::{AddressDrain, Drained, RequestError, WARNING_PREFIX};
 
 use crate::control::drain_request::DrainRequest;
-use crate::control::roll_state::roll_state;
 use crate::daemon::Daemon;
 use crate::daemon::drains::sharing::Sharing;
 use crate::daemon::scale_out::announcement::Announcement;
@@ -126,13 +127,17 @@ impl Daemon {
         pending.unwrap_or_default()
     }
 
-    pub(super) fn describe_for_roll(&self, server: Drained) -> Result<String> {
-        let is_rolled = self.monitor.drains().of_rolls().iter().any(|one| one.address() == server.address());
-        let state = RollState {
-            is_being_rolled: is_rolled && self.rolls.is_running(),
-            ..roll_state(&self.monitor, server)?
-        };
-        Ok(serde_json::to_string(&state)?)
+    pub(super) fn address_drain(&self, address: IpAddr) -> AddressDrain {
+        let drains = self.monitor.drains();
+        if self.rolls.is_running() && drains.of_rolls().iter().any(|one| one.address() == address) {
+            AddressDrain::Separate
+        } else if drains.covers(Drained::Host(address)) {
+            AddressDrain::Whole
+        } else if drains.entries().any(|one| one.address() == address) {
+            AddressDrain::Separate
+        } else {
+            AddressDrain::None
+        }
     }
 
     /// Begins a roll, or the evacuation of `servers`, for as long as this client stays connected.

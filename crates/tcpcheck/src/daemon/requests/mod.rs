@@ -16,6 +16,7 @@ use super::Daemon;
 use crate::compat::snmp_tables::{self, Counters};
 use crate::control::drain_request::DrainRequest;
 use crate::control::entries::format_entries;
+use crate::control::roll_state::roll_state;
 use crate::control::services_json::running_services;
 use crate::control::status_json::{mask_options, show_in_service, snapshot};
 use crate::control::{metrics, readiness};
@@ -83,7 +84,8 @@ impl Daemon {
             Request::Recheck(servers, since) => self.recheck(&servers, since, now),
             Request::Serving(server) => readiness::respond(monitor, server, None),
             Request::RollState(_) if self.announcement.is_some() => bail!(RequestError::ActiveActive),
-            Request::RollState(server) => self.describe_for_roll(server)?,
+            Request::RollState(server) => serde_json::to_string(&roll_state(monitor, server)?)?,
+            Request::AddressDrain(server) => serde_json::to_string(&self.address_drain(server.address()))?,
             Request::SyncRules => {
                 self.adopt_outside_edits_now(now);
                 String::new()
