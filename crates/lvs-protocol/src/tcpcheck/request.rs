@@ -155,13 +155,13 @@ pub enum RequestError {
     /// The drain that a command waits for has ended.
     #[error("{0} was resumed meanwhile, so it gets new clients")]
     Resumed(Drained),
-    /// The named service needs the servers of a roll or an evacuation.
+    /// The named service needs the server of a roll.
     #[error("nothing is drained, because {0} would be left without its quorum; see 'tcpcheck status'")]
     NoQuorum(String),
-    /// The named service needs the servers of a drain.
+    /// The named service needs the servers of a drain or an evacuation.
     #[error(
         "nothing is drained, because {0} would be left without its quorum, and lose its clients; see 'tcpcheck status', \
-         or drain with --force"
+         or run a plain drain with --force"
     )]
     Guarded(String),
     /// A roll cannot drain a server on the other active directors.

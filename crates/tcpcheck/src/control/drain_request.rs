@@ -134,7 +134,7 @@ impl DrainRequest {
             drains.begin_evacuation(server);
         }
         let request = Self::new(monitor, servers, Some(DrainMode::Graceful))?;
-        request.require_quorum(monitor, |_| false).map_err(RequestError::NoQuorum)?;
+        request.require_quorum(monitor, |_| false).map_err(RequestError::Guarded)?;
         Ok(Self { drains, ..request })
     }
 

@@ -64,7 +64,7 @@ pub(crate) struct RulesReload {
 #[derive(Debug, thiserror::Error)]
 #[error(
     "{file} has changed, and loading it would drop {}:\n{}\n\
-     help: to keep the changes of both, run 'ipvsctl save' first; to drop these edits: tcpcheck reload --force",
+     help: to keep the changes of both, run 'ipvsctl save' first; to drop these edits, add --force, as in: tcpcheck reload --force",
     pluralize(edits.len(), "unsaved edit"),
     shortened(edits.iter().map(Op::to_string).collect()).collect::<Vec<_>>().join("\n")
 )]
