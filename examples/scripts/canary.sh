@@ -34,7 +34,7 @@ set_share() {
 roll_back() {
   set_weight "$stable" 100
   # A drain also holds for a canary that is down now and restarts later.
-  tcpcheck drain "$canary" --require-quorum
+  tcpcheck drain "$drained"
 }
 
 require_serving "$stable"
