@@ -114,7 +114,7 @@ impl Client {
     /// # Errors
     /// The daemon does not respond, or refuses the reload.
     pub fn reload(&self, force: bool) -> Result<String, ClientError> {
-        self.send_reload(&Request::Reload, force.then_some(&Request::ForcedReload))
+        self.send(if force { &Request::ForcedReload } else { &Request::Reload })
     }
 
     /// Like [`Self::reload`], and also applies the options file.
@@ -122,15 +122,7 @@ impl Client {
     /// # Errors
     /// The daemon does not respond, or refuses the reload.
     pub fn reload_all(&self, force: bool) -> Result<String, ClientError> {
-        self.send_reload(&Request::ReloadAll, force.then_some(&Request::ForcedReloadAll))
-    }
-
-    fn send_reload(&self, plain: &Request, forced: Option<&Request>) -> Result<String, ClientError> {
-        match self.send(forced.unwrap_or(plain)) {
-            // Every reload of 0.9.0 is a forced one.
-            Err(ClientError::Unsupported) if forced.is_some() => self.send(plain),
-            result => result,
-        }
+        self.send(if force { &Request::ForcedReloadAll } else { &Request::ReloadAll })
     }
 
     /// Begins a roll, or the evacuation of `servers`. The daemon closes the returned connection only when it stops.
