@@ -53,11 +53,6 @@ impl Tested<'_> {
             && self.director.services.unsaved_edits.is_some()
     }
 
-    /// Returns true if unsaved edits are dropped only with a confirmation. A changed file of `--rules` replaces them.
-    fn protects_edits(&self) -> bool {
-        self.restores_table() || self.candidates.is_some_and(Candidates::are_edits)
-    }
-
     /// Returns true if applying would drop an edit that was made after the tests began.
     fn would_drop_new_edit(&self) -> bool {
         let has_new_edit = unsaved_edits::read().iter().any(|edit| !self.known_edits.contains(edit));
@@ -129,10 +124,7 @@ pub(crate) fn test<'a>(
     if candidates.is_some() {
         verdicts.extend(test_before_installation(&tested, mode, report));
     }
-    // A file that was edited in place replaces no edit without a confirmation either.
-    if !tested.protects_edits() && !candidates.is_some_and(Candidates::have_given_rules) {
-        verdicts.extend(verdicts::unsaved_edits::dropped(&services.dropped_edits));
-    }
+    verdicts.extend(verdicts::unsaved_edits::dropped(&services.dropped_edits));
 
     report.tests.extend(verdicts.into_iter().map(|verdict| verdict.under(mode)));
     tested.probed = probed;
@@ -147,9 +139,7 @@ fn test_before_installation(tested: &Tested<'_>, mode: Mode, report: &Report) ->
     let mut verdicts = probes::test_firewall(&tested.director, kept.and_then(Candidates::changed_rules));
     verdicts.extend(services.new_unused_checks.iter().map(unused_checks::verdict));
 
-    if tested.protects_edits() && !services.dropped_edits.is_empty() {
-        verdicts.extend(verdicts::unsaved_edits::dropped(&services.dropped_edits));
-    } else if tested.is_unedited(mode) && report.obstacles.is_empty() {
+    if services.dropped_edits.is_empty() && tested.is_unedited(mode) && report.obstacles.is_empty() {
         verdicts.push(verdicts::unsaved_edits::unapplied_files());
     }
     verdicts
@@ -193,7 +183,7 @@ fn check_files(tested: &Tested<'_>) -> Result<(), CommandError> {
     if files.have_changed() || candidates.is_some_and(Candidates::have_changed) {
         return Err(CommandError::Edited);
     }
-    if tested.protects_edits() && tested.would_drop_new_edit() {
+    if tested.would_drop_new_edit() {
         return Err(CommandError::Edited);
     }
     Ok(())

@@ -95,13 +95,18 @@ fn unchanged_file_restores_the_table_once_confirmed() {
 }
 
 #[test]
-fn changed_file_replaces_the_table_without_a_question() {
+fn changed_file_replaces_an_edit_only_after_a_confirmation() {
     let cluster = Cluster::running(Setup::Recommended);
     let host = &cluster.master.host;
     host.ok(&format!("ipvsctl {MAINTENANCE}"));
     let rules = cluster.files.rules().replace("rr", "wrr");
 
-    with_status(host.input("lvs-apply --json --rules -", &rules), "applied");
+    with_status(host.input("lvs-apply --json --rules -", &rules), "refused").has_test(
+        "failed",
+        "removal",
+        MAINTENANCE,
+    );
+    with_status(host.input("lvs-apply --json --yes --rules -", &rules), "applied");
     wait(5 * SECONDS, "the new table", || kernel_table(host) == rules);
 }
 

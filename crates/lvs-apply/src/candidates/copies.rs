@@ -246,11 +246,6 @@ impl Candidates {
         Some(&rules.copy)
     }
 
-    /// Returns true if the copies were written by editing the installed files.
-    pub(crate) fn are_edits(&self) -> bool {
-        self.files.iter().any(|file| file.is_edit)
-    }
-
     /// Returns the installed files that an installation would replace.
     pub(crate) fn differing_targets(&self) -> Vec<PathBuf> {
         self.files.iter().filter(|file| file.differs()).map(|file| file.target.clone()).collect()

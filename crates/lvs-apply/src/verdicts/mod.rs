@@ -96,7 +96,7 @@ impl Level {
 }
 
 impl Verdict {
-    /// Returns the verdict with the result that it has in `mode`. Until then, it has that of a plain run.
+    /// Returns the verdict with the result that it has in `mode`. Until then, it has that of a run without options.
     pub(crate) fn under(self, mode: Mode) -> Self {
         Self { result: self.level.outcome(mode), ..self }
     }
