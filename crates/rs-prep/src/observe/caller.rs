@@ -58,7 +58,8 @@ pub(crate) fn runtime_only() -> Option<RuntimeOnly> {
 /// being part of a unit is not enough.
 fn hook_runner() -> Option<&'static str> {
     let is_set = |name: &&str| std::env::var_os(name).is_some();
-    if is_set(&"INVOCATION_ID") && getppid().as_raw() == 1 {
+    let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    if is_set(&"INVOCATION_ID") && (getppid().as_raw() == 1 || is_in_local_unit(&groups)) {
         return Some("a unit");
     }
     if let Some((runner, _)) = HOOK_VARIABLES.iter().find(|(_, names)| names.iter().all(is_set)) {
@@ -66,10 +67,15 @@ fn hook_runner() -> Option<&'static str> {
     }
 
     // The last notify script of a daemon may outlive it, but stays in its unit.
-    let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let is_in_unit = |runner: &str| groups.contains(&format!("/{runner}.service"));
     let ancestors = ancestor_names();
     HOOK_RUNNERS.into_iter().find(|runner| is_in_unit(runner) || ancestors.iter().any(|name| name == runner))
+}
+
+/// Returns true if these control groups belong to a unit that an administrator has written, and that may run a script.
+fn is_in_local_unit(groups: &str) -> bool {
+    let mut units = groups.split(['/', '\n']).filter(|name| name.ends_with(".service"));
+    units.any(|unit| Path::new("/etc/systemd/system").join(unit).is_file())
 }
 
 fn ancestor_names() -> Vec<String> {
