@@ -80,6 +80,16 @@ fn released_files_keep_their_vips() {
 }
 
 #[test]
+fn up_updates_a_vip_that_persist_has_written() {
+    let host = server();
+    host.ok("rs-prep persist 192.168.15.111 --format unit --write");
+    assert!(!host.read(UNIT).contains("--scope host"));
+
+    host.ok("rs-prep up 192.168.15.111 --scope host");
+    assert!(host.read(UNIT).contains("--scope host"));
+}
+
+#[test]
 fn obstacles_do_not_keep_the_vip_away() {
     let (host, up) = (server(), "rs-prep up 192.168.15.111");
     assert_only_added(&host, &format!("{up} --runtime"), "");
@@ -91,6 +101,9 @@ fn obstacles_do_not_keep_the_vip_away() {
         "/etc/network/interfaces.d/vip",
         "auto lo:0\niface lo:0 inet static\n  address 192.168.15.111/32\n",
     );
+    assert!(!etc(&host).contains("arp_ignore"));
+    host.ok(up);
+    assert!(etc(&host).contains("arp_ignore") && host.try_read(UNIT).is_none(), "{}", etc(&host));
     assert_only_added(&host, up, "/etc/network/interfaces.d/vip already configures it");
     host.ok("rm /etc/network/interfaces.d/vip");
 

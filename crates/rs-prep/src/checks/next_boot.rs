@@ -1,5 +1,7 @@
 //! Checks that the ARP settings will still hide the VIP after a reboot.
 
+use std::net::IpAddr;
+
 use lvs_core::addr::Family;
 use lvs_core::shell::word;
 use lvs_core::sys::sysctl::Key;
@@ -21,12 +23,7 @@ pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observe
     let Some(vip) = expected.vips.iter().find(|vip| vip.addr.is_ipv4() && on_lo(vip.addr)) else {
         return Vec::new();
     };
-    // ifupdown's pre-up lines and the rs-prep unit apply the settings themselves, after sysctl.d. One such file is
-    // enough, since other files may mention the VIP for another reason, for example as a name server.
-    let applies_settings = |text: &str| {
-        text.contains("arp_ignore") || text.contains("rs-prep up") || boot_files::is_generated_unit(text)
-    };
-    if observed.boot.files_mentioning(vip.addr).any(|(_, text)| applies_settings(text)) {
+    if applies_settings(&observed.boot, vip.addr) {
         return Vec::new();
     }
     let Some(nic) = host.arp_nics().find(|nic| nic.up && host.has_ipv4(&nic.name)) else { return Vec::new() };
@@ -51,6 +48,19 @@ pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observe
         }
     });
     found.collect()
+}
+
+/// Returns true if a file that mentions `vip` applies the settings itself, as ifupdown's pre-up lines and the rs-prep unit do.
+/// One such file is enough, since other files may mention the VIP for another reason, for example as a name server.
+fn applies_settings(boot: &BootConfig, vip: IpAddr) -> bool {
+    boot.files_mentioning(vip).any(|(_, text)| {
+        text.contains("arp_ignore") || text.contains("rs-prep up") || boot_files::is_generated_unit(text)
+    })
+}
+
+/// Returns true if a boot file gives `arp_ignore` any value for all interfaces.
+pub(crate) fn sets_arp_ignore(boot: &BootConfig, vip: IpAddr) -> bool {
+    applies_settings(boot, vip) || boot.setting("all", "arp_ignore").is_some()
 }
 
 /// Returns the sysctl line that takes effect on `nic` at boot: the larger of `all` and the interface's value.

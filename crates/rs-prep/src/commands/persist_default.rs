@@ -6,6 +6,7 @@ use std::path::Path;
 use anyhow::Result;
 
 use super::persist_option::{self, BootFiles};
+use crate::checks::next_boot;
 use crate::cluster::vip::Vip;
 use crate::host::HostState;
 use crate::observe::boot_config;
@@ -13,6 +14,7 @@ use crate::observe::caller::{self, RuntimeOnly};
 use crate::observe::persisted::Persisted;
 use crate::output::Output;
 use crate::plan::boot_changes::Change;
+use crate::plan::boot_files;
 use crate::plan::up_validation::UpOptions;
 
 /// A plain `up`.
@@ -31,18 +33,14 @@ impl Up<'_> {
         let listing = |vip: &Vip| persisted.as_ref().filter(|persisted| persisted.has(vip.addr));
         let mut pending = Vec::new();
         for vip in vips {
-            if let Some(persisted) = listing(vip) {
-                if persisted.removable.contains(&vip.addr) {
-                    pending.push(*vip);
-                } else if !self.dry_run {
-                    out.done(format_args!("{vip}: was persisted in /{}", persisted.format.path()))?;
+            match boot_config::file_adding(vip.addr).filter(|_| listing(vip).is_none()) {
+                Some(file) => {
+                    out.remark(format_args!(
+                        "{vip}: gets no boot file, because {file} already configures it"
+                    ));
+                    self.hide_at_boot(*vip, out);
                 }
-            } else if let Some(file) = boot_config::file_adding(vip.addr) {
-                out.remark(format_args!(
-                    "{vip}: no boot file is written, because {file} already configures it"
-                ));
-            } else {
-                pending.push(*vip);
+                None => pending.push(*vip),
             }
         }
         if pending.is_empty() {
@@ -50,11 +48,34 @@ impl Up<'_> {
         }
 
         let Err(why) = self.write(&pending, out) else { return Ok(()) };
-        for vip in pending.iter().filter(|vip| listing(vip).is_none()) {
-            let text = format!("{vip}: will not last beyond a reboot: {why:#}");
+        for vip in &pending {
+            let text = match listing(vip) {
+                Some(persisted) => format!("{vip}: /{} stays as it is: {why:#}", persisted.format.path()),
+                None => format!("{vip}: will not last beyond a reboot: {why:#}"),
+            };
             if why.is::<RuntimeOnly>() { out.remark(text) } else { out.notice(text) }
         }
         Ok(())
+    }
+
+    /// Persists the ARP settings for a VIP that another file adds, which would otherwise answer ARP after the next boot.
+    fn hide_at_boot(&self, vip: Vip, out: &mut Output) {
+        let boot = boot_config::read_config(Path::new("/"));
+        if !vip.addr.is_ipv4()
+            || caller::runtime_only().is_some()
+            || next_boot::sets_arp_ignore(&boot, vip.addr)
+        {
+            return;
+        }
+        let changes = [Change::Write(boot_files::settings_file(self.options.sync_mode))];
+        let result = if self.dry_run {
+            persist_option::print(&changes, out)
+        } else {
+            persist_option::apply(&changes, out)
+        };
+        if let Err(why) = result {
+            out.notice(format_args!("{vip}: the ARP settings will not last beyond a reboot: {why:#}"));
+        }
     }
 
     fn write(&self, vips: &[Vip], out: &mut Output) -> Result<()> {

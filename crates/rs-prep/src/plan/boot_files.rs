@@ -224,6 +224,11 @@ pub(crate) struct Program<'a> {
     pub removable: &'a BTreeSet<IpAddr>,
 }
 
+/// Returns the file of sysctl.d with the ARP settings.
+pub(crate) fn settings_file(sync_mode: Option<SyncMode>) -> File {
+    File { path: SYSCTL, mode: 0o644, text: sysctl(sync_mode) }
+}
+
 /// Returns the files of `format`, settings first, and the command that applies them without a reboot. `sync_mode` adds
 /// the ip_vs setting for a real server that is also a director.
 ///
@@ -242,7 +247,7 @@ pub(crate) fn files(
         )));
     }
 
-    let mut settings = vec![File { path: SYSCTL, mode: 0o644, text: sysctl(sync_mode) }];
+    let mut settings = vec![settings_file(sync_mode)];
     if sync_mode.is_some() {
         settings.insert(0, File { path: MODULES, mode: 0o644, text: format!("{FILE_HEADER}\nip_vs\n") });
     }
