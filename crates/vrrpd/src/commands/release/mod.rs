@@ -175,10 +175,16 @@ impl<'a> Release<'a> {
             clock::sleep(search_end.since(clock::now()));
             // A successor may have advertised during the search.
             let latest = read(self.socket)?.instances;
-            missing.retain(|old| {
+            let is_unheard = |old: &&Router| {
                 latest.iter().any(|new| new.name == old.name && is_abandoned(new, self.waited()))
-            });
+            };
+            missing.retain(is_unheard);
             ensure!(missing.is_empty(), Refusal::NoSuccessor(names(&missing)));
+            for Router { name, .. } in doubtful.iter().copied().filter(is_unheard) {
+                print_error(format!(
+                    "warning: {name}: another host answers for the VIPs, but does not advertise; make sure that it is a director"
+                ));
+            }
             succeeded.extend(doubtful.iter().map(|router| router.name.clone()));
         }
     }
