@@ -42,7 +42,7 @@ pub(crate) struct Tested<'a> {
     director: Director,
     files: Files,
     probed: ProbedServers,
-    /// The unsaved edits before the tests, if there are candidates.
+    /// The unsaved edits before the tests.
     known_edits: Vec<String>,
 }
 
@@ -84,7 +84,7 @@ pub(crate) fn test<'a>(
     report: &mut Report,
 ) -> Result<Tested<'a>, CommandError> {
     let files = Files::read()?;
-    let known_edits = if candidates.is_some() { unsaved_edits::read() } else { Vec::new() };
+    let known_edits = unsaved_edits::read();
     let director = read_director(candidates.map(Candidates::directory))?;
     let mut tested = Tested { candidates, director, files, probed: ProbedServers::default(), known_edits };
 

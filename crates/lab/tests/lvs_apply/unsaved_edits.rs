@@ -111,6 +111,18 @@ fn changed_file_replaces_an_edit_only_after_a_confirmation() {
 }
 
 #[test]
+fn file_that_was_edited_in_place_drops_an_edit_after_a_confirmation() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    host.ok(&format!("ipvsctl {MAINTENANCE}"));
+    let rules = cluster.files.rules().replace("rr", "wrr");
+    host.write(RULES_FILE, &rules);
+
+    with_status(host.run("lvs-apply --json --yes"), "applied");
+    wait(5 * SECONDS, "the new table", || kernel_table(host) == rules);
+}
+
+#[test]
 fn file_that_was_edited_in_place_is_applied_after_a_save() {
     let cluster = Cluster::running(Setup::Recommended);
     let host = &cluster.master.host;
