@@ -150,6 +150,23 @@ fn address_includes_the_other_family_unless_it_has_a_port() {
 }
 
 #[test]
+fn partly_drained_twin_stops_a_drain_and_a_roll() {
+    let lab = Lab::new();
+    let _servers = [1, 2].map(|n| real_server(&lab, n));
+    let director = boot(&lab, 101);
+    let mail = "-A -t [2001:db8::100]:25 -s rr\n-a -t [2001:db8::100]:25 -r [2001:db8::1]:25 -g\n";
+    let _watch = start_director(&director, &format!("{RULES}{mail}"));
+    director.ok("tcpcheck resume 10.0.0.1 10.0.0.2 [2001:db8::1]:80 2001:db8::2 --wait 20s");
+    director.ok("tcpcheck drain [2001:db8::1]:25");
+
+    for command in ["tcpcheck drain 10.0.0.1", "tcpcheck roll 10.0.0.1 -- /etc/update"] {
+        let output = director.run(command);
+        assert!(output.status == 1 && output.stderr.contains("only some of its ports"), "{output}");
+        assert_eq!(drained_addresses(&director), "[2001:db8::1]:25");
+    }
+}
+
+#[test]
 fn last_server_of_the_other_family_is_neither_drained_nor_updated() {
     let lab = Lab::new();
     let _servers = [1, 2].map(|n| real_server(&lab, n));

@@ -31,6 +31,9 @@ pub struct RollState {
 pub struct CheckHistory {
     /// True if the server is down in one of its services.
     pub is_down: bool,
+    /// True if the server is up in one of its services.
+    #[serde(default)]
+    pub is_up: bool,
     /// True if the server is up, and only timeouts keep it from passing.
     pub is_only_slow: bool,
     /// When the server last went down, in nanoseconds of the monotonic clock.
@@ -76,8 +79,10 @@ pub enum AddressDrain {
     None,
     /// A drain has named the address without a port.
     Whole,
-    /// A running roll has drained the address or one of its ports, or another drain has named only ports.
-    Separate,
+    /// Drains have named only some or all of its ports.
+    Ports,
+    /// A running roll has drained the address or one of its ports.
+    Rolled,
 }
 
 /// The origin of a drain.

@@ -114,6 +114,9 @@ fn warn_of_returning_clients(left: RemainingConnections) {
 pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
     let daemon = args.change.daemon.client()?;
     let (named, machines) = (&args.change.servers, Machines::read(&daemon)?);
+    if !args.force {
+        machines.check_twins(&daemon, named)?;
+    }
     let all = args.change.with(machines.include_twins(
         &daemon,
         named,

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use anyhow::ensure;
 use lvs_core::addr::{Endpoint, Family, Mac};
 use lvs_core::sys::output::Results;
 use lvs_core::sys::rtnl::Rtnl;
@@ -93,6 +94,22 @@ impl Machines {
             }
         }
         Ok(twins)
+    }
+
+    /// Fails if a twin of the `named` servers still gets clients, but cannot be included because of a port's own drain.
+    pub(super) fn check_twins(&self, daemon: &Client, named: &[Drained]) -> anyhow::Result<()> {
+        for &server in named {
+            let Some(twin) = self.twin(server).filter(|twin| self.in_service.contains(twin)) else {
+                continue;
+            };
+            let is_named = named.iter().any(|other| other.address() == twin);
+            ensure!(
+                is_named || daemon.address_drain(Drained::Host(twin))? != AddressDrain::Ports,
+                "{twin} belongs to the same machine as {server}, and only some of its ports are drained, so the others \
+                 would keep their clients; drain those first, or run a plain drain with --force"
+            );
+        }
+        Ok(())
     }
 
     /// Returns the drained addresses of unknown machines, if they may be twins of the `named` servers.

@@ -52,6 +52,7 @@ fn check_history(monitor: &Monitor, selected: Drained) -> CheckHistory {
     for (id, ..) in servers(monitor.config()).filter(|(_, _, s)| selected.selects(*s.endpoint)) {
         let server = monitor.server(id);
         history.is_down |= !server.health().up;
+        history.is_up |= server.health().up;
         history.went_down = history.went_down.max(server.died().map(|(time, _)| time.as_nanos()));
         for check in monitor.checks_of(id) {
             let times = check.attempts.failure_times();

@@ -62,7 +62,7 @@ pub(crate) fn run(args: &ResumeArgs) -> Result<u8> {
     Ok(0)
 }
 
-/// Checks the servers: once, or with `--wait` until they pass. Their other addresses are checked once.
+/// Waits for a result of the checks of the servers and their twins. With `--wait`, the servers must pass.
 ///
 /// Returns the machines afterwards, because a check makes the kernel look up the MAC address of a host that has just booted.
 fn check(daemon: &Client, args: &ResumeArgs, wait: &Wait) -> Result<Machines> {

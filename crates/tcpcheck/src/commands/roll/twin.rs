@@ -21,29 +21,32 @@ pub(super) struct Twin {
 impl Twin {
     /// Returns the twin of a server, unless someone else has drained it.
     pub(super) fn of(daemon: &Client, server: Drained) -> Result<Option<Self>> {
-        let Some(server) = Machines::read(daemon)?.twin(server).map(Drained::Host) else { return Ok(None) };
+        let machines = Machines::read(daemon)?;
+        machines.check_twins(daemon, &[server])?;
+        let Some(server) = machines.twin(server).map(Drained::Host) else { return Ok(None) };
         let before = daemon.roll_state(server)?;
         Ok((before.drained_by != Some(DrainOwner::Other)).then_some(Self { server, before }))
     }
 
-    /// Drains the address, unless a service needs it.
+    /// Drains the address, unless a service needs it. None needs one that is down everywhere.
     pub(super) fn drain(&self, daemon: &Client) -> Result<()> {
         let server = self.server;
         daemon.send(&Request::CanMove(vec![server]))?;
-        let request = Request::JoinRoll { servers: vec![server], guard: Guard::Redundant };
+        let guard = if self.before.history.is_up { Guard::Redundant } else { Guard::Off };
+        let request = Request::JoinRoll { servers: vec![server], guard };
         let Err(error) = daemon.send(&request) else {
             return Ok(());
         };
         Err(match daemon.roll_state(server)?.needed_by {
             Some(service) => anyhow!(
                 "{service} would have too few working servers without {server}, which belongs to the same machine; \
-                 see 'tcpcheck status', or first run 'tcpcheck drain --force' for its ADDRESS:PORT"
+                 see 'tcpcheck status', or first run 'tcpcheck drain --force' for each of its ports"
             ),
             None => error.into(),
         })
     }
 
-    /// Waits until the address has passed its checks after the update. One that was down before is only checked once.
+    /// Waits until the address has passed its checks after the update. One that was down before need not pass them.
     pub(super) fn wait_for_checks(&self, daemon: &Client, wait: &Wait, updated: Time) -> Result<()> {
         if self.before.history.is_down {
             return recheck(daemon, &[self.server], wait);

@@ -130,11 +130,11 @@ impl Daemon {
     pub(super) fn address_drain(&self, address: IpAddr) -> AddressDrain {
         let drains = self.monitor.drains();
         if self.rolls.is_running() && drains.of_rolls().iter().any(|one| one.address() == address) {
-            AddressDrain::Separate
+            AddressDrain::Rolled
         } else if drains.covers(Drained::Host(address)) {
             AddressDrain::Whole
         } else if drains.entries().any(|one| one.address() == address) {
-            AddressDrain::Separate
+            AddressDrain::Ports
         } else {
             AddressDrain::None
         }
