@@ -14,9 +14,13 @@ stable=${2%":$port"}:$port canary=${3%":$port"}:$port
 drained=$3
 shift 3
 
-require() { # SERVER CONDITION COMPLAINT
+query() { # SERVER CONDITION
   local filter=".services[] | select(.name == \"$service\").servers[] | select(.address == \"$1\")"
-  if [ "$(tcpcheck status --json | jq "$filter | $2")" != true ]; then
+  { tcpcheck status --json || true; } | jq "$filter | $2"
+}
+
+require() { # SERVER CONDITION COMPLAINT
+  if [ "$(query "$1" "$2")" != true ]; then
     echo "canary.sh: $1 $3 in $service; see 'tcpcheck status'" >&2
     exit 1
   fi
@@ -34,13 +38,16 @@ set_share() {
 roll_back() {
   set_weight "$stable" 100
   # A drain also holds for a canary that is down now and restarts later.
-  tcpcheck drain "$drained"
+  tcpcheck drain "$canary" --require-quorum
+  # The resume may have included other ports, and the other address family.
+  [ "$was_drained" != true ] || tcpcheck drain "$drained"
 }
 
 require_serving "$stable"
 require "$canary" .up 'is not up'
 tcpcheck explain "$canary"
 
+was_drained=$(query "$canary" .drained)
 trap roll_back EXIT
 set_share 10
 tcpcheck resume "$drained"

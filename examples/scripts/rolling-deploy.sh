@@ -46,7 +46,7 @@ for server in "$@"; do
     tcpcheck drain "$server" --evacuate
   else
     turn_settings_on
-    tcpcheck drain "$server" --wait 10m --skip-inactive
+    tcpcheck drain "$server" --require-quorum --wait 10m --skip-inactive
     turn_settings_on
   fi
   "$update" "$server"
