@@ -58,9 +58,11 @@ fn applies_settings(boot: &BootConfig, vip: IpAddr) -> bool {
     })
 }
 
-/// Returns true if a boot file gives `arp_ignore` any value for all interfaces.
-pub(crate) fn sets_arp_ignore(boot: &BootConfig, vip: IpAddr) -> bool {
-    applies_settings(boot, vip) || boot.setting("all", "arp_ignore").is_some()
+/// Returns true if a boot file gives `arp_ignore` a value for all interfaces that hides `vip`.
+pub(crate) fn hides_vip(boot: &BootConfig, vip: IpAddr) -> bool {
+    let [(name, _, safe_values), _] = SETTINGS;
+    applies_settings(boot, vip)
+        || boot.setting("all", name).is_some_and(|line| safe_values.contains(&line.value))
 }
 
 /// Returns the sysctl line that takes effect on `nic` at boot: the larger of `all` and the interface's value.

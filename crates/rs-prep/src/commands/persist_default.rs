@@ -61,18 +61,18 @@ impl Up<'_> {
     /// Persists the ARP settings for a VIP that another file adds, which would otherwise answer ARP after the next boot.
     fn hide_at_boot(&self, vip: Vip, out: &mut Output) {
         let boot = boot_config::read_config(Path::new("/"));
-        if !vip.addr.is_ipv4()
-            || caller::runtime_only().is_some()
-            || next_boot::sets_arp_ignore(&boot, vip.addr)
-        {
+        if !vip.addr.is_ipv4() || caller::runtime_only().is_some() || next_boot::hides_vip(&boot, vip.addr) {
             return;
         }
-        let changes = [Change::Write(boot_files::settings_file(self.options.sync_mode))];
-        let result = if self.dry_run {
-            persist_option::print(&changes, out)
-        } else {
-            persist_option::apply(&changes, out)
-        };
+        let files = boot_files::settings_files(self.options.sync_mode);
+        let changes: Vec<_> = files.into_iter().map(Change::Write).collect();
+        let result = persist_option::ensure_no_setting_is_lost(&changes).and_then(|()| {
+            if self.dry_run {
+                persist_option::print(&changes, out)
+            } else {
+                persist_option::apply(&changes, out)
+            }
+        });
         if let Err(why) = result {
             out.notice(format_args!("{vip}: the ARP settings will not last beyond a reboot: {why:#}"));
         }
@@ -83,6 +83,7 @@ impl Up<'_> {
         let boot = BootFiles::read_unedited()?;
         boot.ensure_no_other_vip_is_enabled(vips)?;
         let changes = boot.add(self.dir, self.host, vips, self.options)?;
+        persist_option::ensure_no_setting_is_lost(&changes)?;
         if self.dry_run {
             return persist_option::print(&changes, out);
         }

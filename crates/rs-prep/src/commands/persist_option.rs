@@ -1,5 +1,6 @@
 //! Reads the boot files for `up` and `down`, and applies [`crate::plan::boot_changes`].
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
@@ -127,6 +128,24 @@ pub(super) fn ensure_storable(options: &UpOptions) -> Result<(), UsageError> {
         _ => return Ok(()),
     };
     Err(UsageError(format!("the boot files cannot store {option}")))
+}
+
+/// Fails if a change would replace a file of sysctl.d that rs-prep has not written, or to which a setting was added.
+pub(super) fn ensure_no_setting_is_lost(changes: &[Change]) -> Result<()> {
+    let keys = |text: &str| -> BTreeSet<String> {
+        let settings =
+            text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once('='));
+        settings.map(|(key, _)| key.trim().to_owned()).collect()
+    };
+    for change in changes {
+        let Change::Write(file) = change else { continue };
+        let path = Path::new(ROOT).join(file.path);
+        let is_replaced = persist::is_generated(&path)? && file.path == Format::Sysctl.path();
+        if is_replaced && !keys(&persist::read_generated_file(&path)?).is_subset(&keys(&file.text)) {
+            return Err(Obstacle::Edited(file.path).into());
+        }
+    }
+    Ok(())
 }
 
 /// Fails if a directory that the changes need is read-only for this process.

@@ -224,9 +224,13 @@ pub(crate) struct Program<'a> {
     pub removable: &'a BTreeSet<IpAddr>,
 }
 
-/// Returns the file of sysctl.d with the ARP settings.
-pub(crate) fn settings_file(sync_mode: Option<SyncMode>) -> File {
-    File { path: SYSCTL, mode: 0o644, text: sysctl(sync_mode) }
+/// Returns the file of sysctl.d with the ARP settings, after the one that loads ip_vs if `sync_mode` needs that.
+pub(crate) fn settings_files(sync_mode: Option<SyncMode>) -> Vec<File> {
+    let mut settings = vec![File { path: SYSCTL, mode: 0o644, text: sysctl(sync_mode) }];
+    if sync_mode.is_some() {
+        settings.insert(0, File { path: MODULES, mode: 0o644, text: format!("{FILE_HEADER}\nip_vs\n") });
+    }
+    settings
 }
 
 /// Returns the files of `format`, settings first, and the command that applies them without a reboot. `sync_mode` adds
@@ -247,10 +251,7 @@ pub(crate) fn files(
         )));
     }
 
-    let mut settings = vec![settings_file(sync_mode)];
-    if sync_mode.is_some() {
-        settings.insert(0, File { path: MODULES, mode: 0o644, text: format!("{FILE_HEADER}\nip_vs\n") });
-    }
+    let mut settings = settings_files(sync_mode);
 
     let path = format.path();
     let (mode, text, apply_command) = match format {
