@@ -64,6 +64,8 @@ fn released_files_keep_their_vips() {
         host.write(path, text);
         if path == UNIT {
             host.ok("systemctl --root=/ enable rs-prep.service");
+        } else {
+            host.write("/etc/sysctl.d/90-lvs-real-server.conf", include_str!("../released/v0_9_0/sysctl.d"));
         }
         let before = etc(&host);
         host.ok("rs-prep up 192.168.15.111");

@@ -140,7 +140,7 @@ fn vips_are_compared_after_each_reload() {
 
     configure(&twins[0].host, "10.0.0.100\n10.0.0.99");
     twins[0].host.ok("vrrpd reload");
-    let release = twins[0].host.run("vrrpd release");
+    let release = twins[0].host.run("vrrpd release --force");
     assert!(release.stderr.contains("differs from this one in the VIPs"), "{release}");
     expect_on_both(&twins, "different vips");
 

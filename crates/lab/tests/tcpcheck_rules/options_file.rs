@@ -58,7 +58,7 @@ fn reload_changes_vips_and_checks_without_a_failover() {
         assert!(host.holds("10.0.0.200"));
     }
 
-    host.ok("tcpcheck drain 10.0.0.1");
+    host.ok("tcpcheck drain --force 10.0.0.1");
     write_options(host, &CHECKS.replace("healthz", "always"), ROUTER);
     host.ok("vrrpd reload --all");
     site.expect(&[(1, 0), (2, 1)]);
