@@ -115,7 +115,7 @@ fn files_that_need_a_start_or_a_restart_are_installed_once_they_pass() {
     leaves_etc_alone(host, || lvs_apply(host, BOTH_CANDIDATES, "refused"));
 
     cluster.files.write_to(host, CANDIDATES);
-    lvs_apply(host, BOTH_CANDIDATES, "refused").lists("obstacles", &["tcpcheck is not running"]);
+    lvs_apply(host, BOTH_CANDIDATES, "installed").lists("obstacles", &["tcpcheck is not running"]);
     assert_eq!(read_both(host, INSTALLED), read_both(host, CANDIDATES));
     cluster.start();
     cluster.wait_for_service(VIP);
