@@ -44,7 +44,7 @@ const WITH_DAEMONS: &[&str] = &[
     "tcpcheck status --json",
     "tcpcheck metrics",
     "tcpcheck reload",
-    "tcpcheck drain 10.0.0.1 --wait 5s",
+    "tcpcheck drain --force 10.0.0.1 --wait 5s",
     "tcpcheck resume 10.0.0.1",
     "tcpcheck roll 10.0.0.2 -- false",
     "vrrpd status",
