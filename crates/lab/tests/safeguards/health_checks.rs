@@ -77,7 +77,7 @@ fn drain_of_all_servers_moves_nothing() {
     let _directors = site.start();
 
     for server in ["10.0.0.11", "10.0.0.12"] {
-        site.hosts[0].ok(&format!("tcpcheck drain {server}"));
+        site.hosts[0].ok(&format!("tcpcheck drain --force {server}"));
     }
 
     wait_for_reason(&site.hosts[0], FollowChecks, "drained");
