@@ -28,13 +28,9 @@ impl Chain {
 
 /// Returns the variant of iptables that edits a base chain, or `None` if that is done with nft.
 pub fn iptables_program(chain: &Chain) -> Option<String> {
-    // iptables-nft refuses to work with its own tables once nft has added a rule to them.
-    let is_iptables = chain.syntax == Syntax::Iptables
-        || chain.family != "inet"
-            && chain.hook.as_ref().is_some_and(|hook| hook.to_uppercase() == chain.name);
     let program = if chain.family == "ip6" { "ip6tables" } else { "iptables" };
     let backend = if chain.is_legacy { "-legacy" } else { "" };
-    is_iptables.then(|| format!("{program}{backend}"))
+    (chain.syntax == Syntax::Iptables).then(|| format!("{program}{backend}"))
 }
 
 impl Dropped<'_> {

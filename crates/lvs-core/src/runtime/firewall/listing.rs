@@ -9,13 +9,14 @@ use crate::sys::nft;
 
 /// The comment that precedes the output of `iptables-legacy-save`. The output's own header does not tell the backends apart.
 pub(super) const LEGACY_MARKER: &str = "# legacy backend\n";
+const IPTABLES_TABLES: [&str; 5] = ["filter", "nat", "mangle", "raw", "security"];
 
 /// The firewall rules as the system's tools print them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rulesets {
-    /// The output of `nft -a -nn list ruleset`.
+    /// The tables that iptables does not manage, as `nft -a -nn` lists them.
     pub nft: Option<String>,
-    /// The tables of `iptables-save` and `ip6tables-save` that nft does not list, each with its family.
+    /// The tables of `iptables-save` and `ip6tables-save`, each with its family.
     pub saved: Vec<(Family, String)>,
     /// The output of `arptables-save`.
     pub arptables: Option<String>,
@@ -26,13 +27,13 @@ pub struct Rulesets {
 /// Only existing tables are queried, because merely running `iptables -t nat` enables connection tracking.
 pub fn rulesets() -> Option<Rulesets> {
     let mut rules = Rulesets::default();
-    if nft::any_table().ok()? {
-        match output("nft", &["-a", "-nn", "list", "ruleset"]) {
-            Some(text) => rules.nft = Some(text),
-            None => {
-                rules.saved.push((Family::Inet, output("iptables-nft-save", &[])?));
-                rules.saved.push((Family::Inet6, output("ip6tables-nft-save", &[])?));
-            }
+    for table in nft::tables().ok()? {
+        if let Some(saved) = saved_table(&table) {
+            rules.saved.push(saved);
+        } else if let Some(text) = output("nft", &["-a", "-nn", "list", "table", table.family, &table.name]) {
+            rules.nft.get_or_insert_default().push_str(&text);
+        } else if !table.is_own && ["inet", "ip", "ip6"].contains(&table.family) {
+            return None;
         }
     }
     for (family, names, [legacy_tool, only_tool]) in [
@@ -58,6 +59,22 @@ pub fn rulesets() -> Option<Rulesets> {
         rules.arptables = Some(saved?);
     }
     Some(rules)
+}
+
+/// Lists a table of nftables that iptables manages. nft may be unable to show the extensions in its rules.
+fn saved_table(table: &nft::Table) -> Option<(Family, String)> {
+    // iptables creates no sets. It lists a rule that uses one without that condition, and reports no error.
+    if table.has_sets || !IPTABLES_TABLES.contains(&table.name.as_str()) {
+        return None;
+    }
+    let (family, tool) = match table.family {
+        "ip" => (Family::Inet, "iptables-nft-save"),
+        "ip6" => (Family::Inet6, "ip6tables-nft-save"),
+        _ => return None,
+    };
+    // For an incompatible table, the tool prints only a comment.
+    let text = output(tool, &["-t", &table.name])?;
+    text.lines().any(|line| line.starts_with('*')).then_some((family, text))
 }
 
 fn output(tool: &str, args: &[&str]) -> Option<String> {

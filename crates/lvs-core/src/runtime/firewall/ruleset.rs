@@ -75,6 +75,12 @@ impl Chain {
         }
     }
 
+    /// Returns true if both chains are in the same table. Each backend of iptables has its own tables.
+    pub(super) fn shares_table(&self, other: &Self) -> bool {
+        (self.is_legacy, &self.family, &self.table) == (other.is_legacy, &other.family, &other.table)
+            && self.syntax == other.syntax
+    }
+
     /// Returns the parsed rules in order. Those that only count or log are left out.
     pub fn parsed_rules(&self) -> &[Rule] {
         &self.parsed
@@ -173,11 +179,7 @@ impl Ruleset {
 
     /// Returns the chain that a rule of `caller` means by `name`.
     pub(super) fn called_chain(&self, caller: &Chain, name: &str) -> Option<&Chain> {
-        self.chains.iter().find(|chain| {
-            chain.name == name
-                && (chain.syntax, &chain.family, &chain.table)
-                    == (caller.syntax, &caller.family, &caller.table)
-        })
+        self.chains.iter().find(|chain| chain.name == name && chain.shares_table(caller))
     }
 
     /// Returns a copy in which each chain is evaluated with other rules.

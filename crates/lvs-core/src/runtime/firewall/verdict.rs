@@ -131,7 +131,7 @@ impl Ruleset {
             }
             let mut chains = HashMap::new();
             for chain in self.chains() {
-                if (chain.syntax, &chain.family, &chain.table) == (base.syntax, &base.family, &base.table) {
+                if chain.shares_table(base) {
                     chains.insert(chain.name.as_str(), chain);
                 }
             }

@@ -111,7 +111,7 @@ pub fn allow_vrrp(family: Family) -> String {
     match chains.iter().filter(|chain| chain.name != "INPUT").min_by_key(|chain| chain.table != "filter") {
         Some(chain) => {
             let (table, name) = (shell::word(&chain.table), shell::word(&chain.name));
-            format!("nft insert rule {} {table} {name} meta l4proto 112 accept", chain.family_name())
+            format!("nft insert rule {} {table} {name} meta l4proto 112 accept", chain.family)
         }
         None if family == Family::Inet => "iptables -I INPUT -p 112 -j ACCEPT".to_owned(),
         None => "ip6tables -I INPUT -p 112 -j ACCEPT".to_owned(),

@@ -9,7 +9,7 @@ mod uapi;
 
 pub use drop_table::Filter;
 pub use query::is_loaded;
-pub(crate) use query::{any_table, input_chains};
+pub(crate) use query::{Table, input_chains, tables};
 
 #[cfg(test)]
 mod tests;

@@ -10,7 +10,7 @@ use nix::errno::Errno;
 
 use super::drop_table::CHAIN;
 use super::encode::{self, HEADER_BYTES};
-use super::uapi::{self, chain, message};
+use super::uapi::{self, chain, message, set, table};
 use crate::addr::Family;
 use crate::nlattr::{parse, text};
 use crate::sys::netlink::{Netlink, NetlinkError};
@@ -29,32 +29,81 @@ pub(super) fn is_built_in(symbols: impl BufRead) -> bool {
     symbols.lines().map_while(Result::ok).any(|line| line.ends_with(" nft_do_chain"))
 }
 
-/// Returns true if this network namespace has any nftables table. Returns false if nftables is not loaded.
+/// An nftables table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Table {
+    /// The table's family as nft prints it.
+    pub family: &'static str,
+    /// The name of the table.
+    pub name: String,
+    /// True if the table has a set or a map, even an anonymous one.
+    pub has_sets: bool,
+    /// True if the table has the chain of a [`Filter`](super::Filter).
+    pub is_own: bool,
+}
+
+/// Returns the tables of this network namespace. There are none if nftables is not loaded.
 ///
 /// # Errors
 /// `EPERM` without CAP_NET_ADMIN.
-pub(crate) fn any_table() -> Result<bool, NetlinkError> {
+pub(crate) fn tables() -> Result<Vec<Table>, NetlinkError> {
+    let names = dump(message::GET_TABLE, |body| name_in(body, table::NAME))?;
+    if names.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let with_sets = dump(message::GET_SET, |body| name_in(body, set::TABLE))?;
+    let own = dump(message::GET_CHAIN, |body| {
+        name_in(body, chain::TABLE).filter(|_| name_in(body, chain::NAME).is_some_and(|(_, name)| name == CHAIN))
+    })?;
+    let tables = names.into_iter().map(|key| Table {
+        has_sets: with_sets.contains(&key),
+        is_own: own.contains(&key),
+        family: key.0,
+        name: key.1,
+    });
+    Ok(tables.collect())
+}
+
+/// Requests all objects of one kind, and returns what `read` makes of their messages.
+fn dump<T>(request: u16, read: impl Fn(&[u8]) -> Option<T>) -> Result<Vec<T>, NetlinkError> {
     // A read-only query must not make the kernel load the module.
     if !is_loaded() {
-        return Ok(false);
+        return Ok(Vec::new());
     }
     let body = encode::body(0, 0, []);
-    let mut any = false;
+    let mut found = Vec::new();
     let result = Netlink::netfilter().map_err(NetlinkError::from).and_then(|mut netlink| {
-        netlink.dump(uapi::SUBSYSTEM << 8 | message::GET_TABLE, &body, |_| any = true)
+        netlink.dump(uapi::SUBSYSTEM << 8 | request, &body, |message| found.extend(read(message.body)))
     });
     match result {
-        Ok(_) => Ok(any),
+        Ok(_) => Ok(found),
         // The kernel lacks nfnetlink or its nftables subsystem. Outside a batch, the latter is EINVAL.
-        Err(e) if e.is_unsupported() || e.errno == Errno::EINVAL => Ok(false),
+        Err(e) if e.is_unsupported() || e.errno == Errno::EINVAL => Ok(Vec::new()),
         Err(e) => Err(e),
     }
+}
+
+/// Returns the family of a message as nft prints it, and the text of one attribute.
+fn name_in(body: &[u8], attribute: u16) -> Option<(&'static str, String)> {
+    let family = match *body.first()? {
+        uapi::INET => "inet",
+        uapi::IPV4 => "ip",
+        uapi::IPV6 => "ip6",
+        uapi::ARP => "arp",
+        uapi::NETDEV => "netdev",
+        uapi::BRIDGE => "bridge",
+        _ => return None,
+    };
+    let attrs: GenlBuffer<u16, Buffer> = parse(body.get(HEADER_BYTES..)?)?;
+    Some((family, text(attrs.get_attr_handle().get_attribute(attribute)?)?.to_owned()))
 }
 
 /// An nftables base chain on the input hook.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct InputChain {
-    family: u8,
+    /// The table's family as nft prints it.
+    pub family: &'static str,
     /// The name of the chain's table.
     pub table: String,
     /// The name of the chain.
@@ -62,19 +111,9 @@ pub(crate) struct InputChain {
 }
 
 impl InputChain {
-    /// Returns the table's family as nft prints it.
-    pub(crate) fn family_name(&self) -> &'static str {
-        match self.family {
-            uapi::IPV4 => "ip",
-            uapi::IPV6 => "ip6",
-            _ => "inet",
-        }
-    }
-
     /// Returns true if the chain processes packets of this family.
     pub(crate) fn handles_family(&self, family: Family) -> bool {
-        self.family == uapi::INET
-            || self.family == if family == Family::Inet { uapi::IPV4 } else { uapi::IPV6 }
+        ["inet", if family == Family::Inet { "ip" } else { "ip6" }].contains(&self.family)
     }
 }
 
@@ -83,23 +122,13 @@ impl InputChain {
 /// # Errors
 /// `EPERM` without CAP_NET_ADMIN.
 pub(crate) fn input_chains() -> Result<Vec<InputChain>, NetlinkError> {
-    let mut found = Vec::new();
-    if any_table()? {
-        let body = encode::body(0, 0, []);
-        let mut netlink = Netlink::netfilter()?;
-        netlink
-            .dump(uapi::SUBSYSTEM << 8 | message::GET_CHAIN, &body, |m| found.extend(input_chain(m.body)))?;
-    }
-    Ok(found)
+    dump(message::GET_CHAIN, input_chain)
 }
 
 fn input_chain(body: &[u8]) -> Option<InputChain> {
     let attrs: GenlBuffer<u16, Buffer> = parse(body.get(HEADER_BYTES..)?)?;
     let attrs = attrs.get_attr_handle();
     let hook = attrs.get_nested_attributes(chain::HOOK).ok()?.get_attr_payload_as(chain::HOOK_NUMBER).ok()?;
-    let name = |kind| attrs.get_attribute(kind).and_then(text).map(str::to_owned);
-    let found = InputChain { family: *body.first()?, table: name(chain::TABLE)?, name: name(chain::NAME)? };
-    let is_input = u32::from_be(hook) == uapi::LOCAL_IN;
-    (is_input && [uapi::INET, uapi::IPV4, uapi::IPV6].contains(&found.family) && found.name != CHAIN)
-        .then_some(found)
+    let ((family, table), (_, name)) = (name_in(body, chain::TABLE)?, name_in(body, chain::NAME)?);
+    (u32::from_be(hook) == uapi::LOCAL_IN && name != CHAIN).then_some(InputChain { family, table, name })
 }

@@ -31,7 +31,7 @@ fn empty_change_sends_no_request() {
 fn table_query_succeeds_or_needs_privileges() {
     let is_privileged =
         caps::has_cap(None, caps::CapSet::Effective, caps::Capability::CAP_NET_ADMIN).unwrap();
-    match any_table() {
+    match tables() {
         Ok(_) => {}
         Err(e) => assert!(e.errno == Errno::EPERM && !is_privileged, "{e}"),
     }

@@ -2,9 +2,12 @@
 
 /// NFNL_SUBSYS_NFTABLES.
 pub(super) const SUBSYSTEM: u16 = 10;
-/// NFPROTO_INET, NFPROTO_IPV4, NFPROTO_IPV6.
+/// NFPROTO_*.
 pub(super) const INET: u8 = 1;
 pub(super) const IPV4: u8 = 2;
+pub(super) const ARP: u8 = 3;
+pub(super) const NETDEV: u8 = 5;
+pub(super) const BRIDGE: u8 = 7;
 pub(super) const IPV6: u8 = 10;
 /// NF_INET_LOCAL_IN.
 pub(super) const LOCAL_IN: u32 = 1;
@@ -38,6 +41,7 @@ pub(super) mod message {
     pub(in super::super) const GET_CHAIN: u16 = 4;
     pub(in super::super) const NEW_RULE: u16 = 6;
     pub(in super::super) const NEW_SET: u16 = 9;
+    pub(in super::super) const GET_SET: u16 = 10;
     pub(in super::super) const NEW_ELEM: u16 = 12;
     pub(in super::super) const DEL_ELEM: u16 = 14;
 }
