@@ -136,7 +136,8 @@ fn named_namespaces_keep_their_own_drains() {
     let director = Director::boot(&lab::Lab::new(), 101, &Files::plain());
     let _daemons = ["blue", "green"].map(|name| watch_in(&director.host, name));
     for (name, server) in DRAINS {
-        director.host.ok(&format!("ip netns exec {name} tcpcheck drain {server}"));
+        // The namespaces have no network, so all servers soon fail, and a plain drain is refused from then on.
+        director.host.ok(&format!("ip netns exec {name} tcpcheck drain --force {server}"));
         expect_stored(&director.host, &format!("/var/lib/lvs/drains-{name}.json"), &format!("{server}\n"));
     }
 
