@@ -16,6 +16,7 @@ use crate::text::spelling::nearest;
 
 /// The number of slots in the `sh` and `dh` lookup tables, in the kernel's default configuration.
 const HASH_SLOTS: u64 = 256;
+const FTP_PORT: u16 = 21;
 /// The kernel's default timeouts.
 const DEFAULT_TIMEOUTS: Timeouts = Timeouts { tcp: 900, tcp_fin: 120, udp: 300 };
 
@@ -97,6 +98,7 @@ impl Warnings<'_> {
         self.usable_servers(key, entry);
         self.unknown_modules(key, &entry.service);
         self.persistence(key, entry);
+        self.passive_ftp(key, entry);
         self.hashing(key, entry);
         self.hash_slots(key, entry);
     }
@@ -263,6 +265,22 @@ impl Warnings<'_> {
              doc/balancing.md), or send TCP keepalives more often than every {idle} s"
         );
         self.add(Severity::Warning, "persistence-timeout", key, None, &text, &help);
+    }
+
+    /// Warns if no service takes the data connections of an FTP service. With NAT, the module `ip_vs_ftp` may expect them.
+    fn passive_ftp(&mut self, key: ServiceKey, entry: &ServiceEntry) {
+        let ServiceKey::Addr { protocol: Protocol::Tcp, vip } = key else { return };
+        let is_nat = entry.servers.values().all(|server| server.forward == Forward::Masq);
+        if vip.port != FTP_PORT || entry.service.persistence.is_some() || is_nat {
+            return;
+        }
+        let takes_other_ports =
+            |other: &ServiceKey| other.vip().is_none_or(|to| to == Endpoint::new(vip.addr, 0));
+        if !self.located.table.services.keys().any(takes_other_ports) {
+            let text = "without persistence, the data connections of passive FTP are refused";
+            let help = "add -p 600, or persistence_timeout 600 in a keepalived.conf";
+            self.add(Severity::Warning, "ftp-persistence", key, None, text, help);
+        }
     }
 
     /// Reports an unknown scheduler or persistence engine. This is only a warning: another kernel may have a module for it.

@@ -85,3 +85,17 @@ fn sh_weights_that_exceed_its_table_are_reported() {
     assert_eq!(table("sh", 4, 10), []);
     assert_eq!(table("mh", 4, 100), []);
 }
+
+#[test]
+fn ftp_needs_persistence_or_a_service_for_its_data_ports() {
+    let ftp = |options: &str, method: &str| {
+        format!(
+            "-A -t 192.168.15.111:21 -s rr {options}\n-a -t 192.168.15.111:21 -r 192.168.15.109:21 {method}\n"
+        )
+    };
+    assert_eq!(codes(&rules(&ftp("", "-g"))), [("ftp-persistence", 1)]);
+    let all_ports = ftp("", "-g") + &ftp("-p 600", "-g").replace(":21", ":0");
+    for text in [ftp("-p 600", "-g"), ftp("", "-m"), all_ports] {
+        assert_eq!(codes(&rules(&text)), [], "{text}");
+    }
+}
