@@ -1,6 +1,7 @@
 //! Ethernet frames: building and parsing ARP, neighbour discovery and TCP probes, and the packet sockets for them.
 
 mod arp_ndp;
+pub mod capture;
 pub mod channel;
 mod header;
 mod ip_frames;
