@@ -92,6 +92,9 @@ struct FirewallArgs {
     /// Select the @NAME lines of the configuration [default: as the daemons will, or the short host name]
     #[arg(long, short = 'i', value_name = "NAME")]
     config_id: Option<String>,
+    /// Print no commands, but test the present rules, as the last of the commands does
+    #[arg(long)]
+    check: bool,
 }
 
 /// Runs the command and returns its exit status.
@@ -121,7 +124,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
 fn run(cli: &Cli) -> Result<u8> {
     let report = match &cli.command {
         Some(Command::Completions(args)) => return Ok(args.run(Cli::command()).map(|()| 0)?),
-        Some(Command::Firewall(args)) => return print_firewall_commands(cli, args).map(|()| 0),
+        Some(Command::Firewall(args)) => return run_firewall(cli, args),
         Some(Command::Compare { reports }) => {
             compare::compare(&reports.iter().map(|path| read_report(path)).collect::<Result<Vec<_>>>()?)?
         }
@@ -145,22 +148,33 @@ fn run(cli: &Cli) -> Result<u8> {
     })
 }
 
-fn print_firewall_commands(cli: &Cli, args: &FirewallArgs) -> Result<()> {
+fn run_firewall(cli: &Cli, args: &FirewallArgs) -> Result<u8> {
     if cli.json || cli.nagios || cli.metrics {
         bail!("'firewall' prints only shell commands; omit --json, --nagios and --metrics");
     }
     let of_daemons =
         [Daemon::Tcpcheck, Daemon::Vrrpd].map(|daemon| options_file::value(daemon, "--config-id"));
-    config::set_config_id(
-        [args.config_id.clone(), cli.config_id.clone()].into_iter().chain(of_daemons).flatten().next(),
-    );
+    let config_id = args.config_id.as_deref().or(cli.config_id.as_deref());
+    config::set_config_id(config_id.map(str::to_owned).or(of_daemons.into_iter().flatten().next()));
 
-    let script = firewall::run(
-        args.tool,
-        &args.directors,
-        args.config.as_ref().or(cli.config.as_ref()).map(String::as_str),
-    )?;
-    print(&script).context("cannot write to standard output")
+    let file = args.config.as_deref().or(cli.config.as_deref());
+    let request = firewall::Request { tool: args.tool, directors: &args.directors, file, config_id };
+    if !args.check {
+        print(&request.script()?).context("cannot write to standard output")?;
+        return Ok(0);
+    }
+
+    let outcome = request.check()?;
+    for warning in outcome.warnings.lines() {
+        print_error(TOOL, format_args!("warning: {warning}"));
+    }
+    let failures = outcome.failures.lines();
+    if failures.is_empty() {
+        return Ok(0);
+    }
+    let help = "change the rules above, then print and run the commands again";
+    print_error(TOOL, format_args!("the firewall is not open\n{}\n{help}", failures.join("\n")));
+    Ok(1)
 }
 
 fn read_report(path: &Path) -> Result<Report> {

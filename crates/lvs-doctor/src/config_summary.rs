@@ -7,6 +7,7 @@ use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
 use lvs_core::conf::model::{self, SyncDaemon, VrrpVersion};
 use lvs_core::desired;
+use lvs_core::ipvs::plan::{SYNC_GROUP, SYNC_PORT};
 use lvs_core::ipvs::table::{Forward, ServiceEntry, ServiceKey, Tunnel};
 use lvs_protocol::tcpcheck::ServiceName;
 use serde::{Deserialize, Serialize};
@@ -200,4 +201,12 @@ fn sync(daemon: &SyncDaemon) -> Keywords {
     let port = if *daemon.port == 0 { 8848 } else { *daemon.port };
     let group = daemon.group.as_ref().map_or("224.0.0.81".to_owned(), |group| group.value.to_string());
     keywords([("id", daemon.id.value.to_string()), ("port", port.to_string()), ("group", group)])
+}
+
+/// Returns the multicast group and the port of connection sync.
+pub(crate) fn sync_destination(daemon: Option<&SyncDaemon>) -> Endpoint {
+    let port = daemon.map(|daemon| *daemon.port).filter(|port| *port != 0).unwrap_or(SYNC_PORT);
+    let group =
+        daemon.and_then(|daemon| daemon.group.as_ref()).map_or(SYNC_GROUP.into(), |group| group.value);
+    Endpoint::new(group, port)
 }

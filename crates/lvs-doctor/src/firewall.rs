@@ -1,11 +1,14 @@
 //! `lvs-doctor firewall`: prints the commands that open a director's firewall for its site.
 //!
 //! `site` reads the configuration, and `traffic` decides which packets it needs. `clients` compares the services' `ports` with
-//! the present rules. The other modules write the commands for one tool each, without I/O. `notes` names what remains for the administrator.
+//! the present rules. The other modules write the commands for one tool each or for `nat`, without I/O. `notes` names what
+//! remains for the administrator. The script ends by calling `check`.
 
+mod check;
 mod clients;
 mod firewalld;
 mod iptables;
+mod nat;
 mod nftables;
 mod notes;
 mod ports;
@@ -18,18 +21,16 @@ mod ufw;
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
+use std::path;
 
 use anyhow::{Context, Result, bail};
 use clap::ValueEnum;
 use lvs_core::runtime::firewall::{Ruleset, drops_unlisted_traffic, rulesets};
-use lvs_core::shell::word;
+use lvs_core::shell::{self, word};
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 
 use self::site::Site;
 use self::traffic::Traffic;
-
-/// The file for the setting that NAT needs.
-const NAT_SYSCTL_FILE: &str = "/etc/sysctl.d/91-lvs-nat.conf";
 
 /// A program that manages a firewall.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -60,22 +61,67 @@ pub(crate) fn parse_director(text: &str) -> Result<IpAddr, &'static str> {
     Ok(address)
 }
 
-/// Reads this host's configuration, or else `file`, and returns the shell script for `tool`.
-///
-/// # Errors
-/// The configuration or the present rules cannot be read, or `directors` does not fit this host.
-pub(crate) fn run(tool: Tool, directors: &[IpAddr], file: Option<&str>) -> Result<String> {
-    let site = Site::read(file)?;
-    let traffic = Traffic::of(&site, directors)?;
+/// The arguments of the subcommand.
+pub(crate) struct Request<'a> {
+    pub tool: Tool,
+    pub directors: &'a [IpAddr],
+    /// The file that replaces this host's configuration.
+    pub file: Option<&'a str>,
+    pub config_id: Option<&'a str>,
+}
 
-    let listings = rulesets().context(
-        "cannot list the present firewall rules\nrun this as root, with nft or iptables installed",
-    )?;
-    script(tool, &site, traffic, &Ruleset::parse(&listings))
+impl Request<'_> {
+    /// Returns the shell script that opens the firewall.
+    ///
+    /// # Errors
+    /// The configuration or the present rules cannot be read, or the directors do not fit this host.
+    pub(crate) fn script(&self) -> Result<String> {
+        let (site, traffic, present) = self.read()?;
+        script(self.tool, &site, traffic, &present, &self.check_command()?)
+    }
+
+    /// Returns what the present rules do to the packets that the script should have admitted.
+    ///
+    /// # Errors
+    /// The same as for the script.
+    pub(crate) fn check(&self) -> Result<check::Outcome> {
+        let (site, mut traffic, present) = self.read()?;
+        clients::restrict(self.tool, &site, &mut traffic, &present)?;
+        Ok(check::evaluate(&site, &traffic, &present, IpvsSysctl::Conntrack.is_on()))
+    }
+
+    fn read(&self) -> Result<(Site, Traffic, Ruleset)> {
+        let site = Site::read(self.file)?;
+        let traffic = Traffic::of(&site, self.directors)?;
+        let listings = rulesets().context(
+            "cannot list the present firewall rules\nrun this as root, and install nft, or iptables for its own rules",
+        )?;
+        Ok((site, traffic, Ruleset::parse(&listings)))
+    }
+
+    fn check_command(&self) -> Result<String> {
+        let mut command = format!("lvs-doctor firewall --check {}", self.tool);
+        for director in self.directors {
+            command += &format!(" {director}");
+        }
+        if let Some(file) = self.file {
+            command += &format!(" -f {}", shell::path(path::absolute(file)?));
+        }
+        if let Some(id) = self.config_id {
+            command += &format!(" {}", word(&format!("--config-id={id}")));
+        }
+        Ok(command)
+    }
 }
 
 /// Returns the commands in a subshell, so that a failure stops them without ending the shell into which they were pasted.
-fn script(tool: Tool, site: &Site, mut traffic: Traffic, present: &Ruleset) -> Result<String> {
+fn script(
+    tool: Tool,
+    site: &Site,
+    mut traffic: Traffic,
+    present: &Ruleset,
+    check_command: &str,
+) -> Result<String> {
     if let Some(manager) = manager(present).filter(|_| matches!(tool, Tool::Nftables | Tool::Iptables)) {
         bail!(
             "{manager} manages this firewall, and would discard other rules\nrun 'lvs-doctor firewall {manager}' instead"
@@ -90,7 +136,9 @@ fn script(tool: Tool, site: &Site, mut traffic: Traffic, present: &Ruleset) -> R
         );
     }
 
-    let warnings = clients::restrict(tool, site, &mut traffic, present);
+    let warnings = clients::restrict(tool, site, &mut traffic, present)?;
+    let mut outputs = present.chains().iter().filter(|chain| chain.hook.as_deref() == Some("output"));
+    traffic.is_output_filtered = outputs.any(|base| drops_unlisted_traffic(present, base));
     let traffic = &traffic;
     let mut lines = vec![
         format!(
@@ -108,13 +156,11 @@ fn script(tool: Tool, site: &Site, mut traffic: Traffic, present: &Ruleset) -> R
             "nftables has no input chain that filters packets\nload your own rules first, or name the tool that manages them",
         )?,
     });
-    if !traffic.nat_servers.is_empty() {
-        lines.extend(track_nat_connections());
-    }
+    lines.extend(nat::commands(tool, site, traffic, present));
     for warning in warnings {
         lines.push(format!("printf 'warning: %s\\n' {} >&2", word(&warning)));
     }
-    lines.push(")".to_owned());
+    lines.extend(["# Fails if a rule is still in the way.", check_command, ")"].map(str::to_owned));
 
     lines.extend(notes::of(tool, site, traffic));
     Ok(lines.join("\n") + "\n")
@@ -132,13 +178,4 @@ fn manager(present: &Ruleset) -> Option<Tool> {
         }
     }
     None
-}
-
-fn track_nat_connections() -> [String; 4] {
-    [
-        "# Let connection tracking follow the NAT connections. The first command has ip_vs loaded before sysctl.d is read.".to_owned(),
-        "ipvsctl settings --persist".to_owned(),
-        format!("echo {}=1 >{NAT_SYSCTL_FILE}", IpvsSysctl::Conntrack.name()),
-        format!("sysctl -p {NAT_SYSCTL_FILE}"),
-    ]
 }

@@ -120,3 +120,36 @@ fn repeated_commands_follow_a_denial_that_was_added_since() {
     assert_ne!(denied.run(request).status, 0);
     assert_eq!(director.ok("nft list ruleset").matches("jump lvs_services").count(), 1);
 }
+
+#[test]
+fn each_table_is_read_with_the_tool_that_shows_all_of_its_conditions() {
+    if lab::lacks_firewall() {
+        return;
+    }
+    let lab = Lab::new();
+    let [director, allowed, denied] = [1, 8, 9].map(|last| dual_stack_host(&lab, last));
+    let _program = serve_on_vip(&director);
+    // This nft cannot translate the extensions of iptables.
+    director.script("/etc/nft", r#"XTABLES_LIBDIR=/nonexistent exec /usr/sbin/nft "$@""#);
+
+    let table = |rules| {
+        format!(
+            "nft 'table ip filter {{ set staff {{ type ipv4_addr; elements = {{ 10.0.0.8 }}; }}; \
+             chain INPUT {{ type filter hook input priority 0; policy drop; {rules}; }}; }}'"
+        )
+    };
+    let multiport = "iptables-nft -P INPUT DROP; iptables-nft -A INPUT -s 10.0.0.8 -p tcp -m multiport --dports 80,443 -j ACCEPT";
+    for (tool, firewall) in [
+        ("iptables", multiport.to_owned()),
+        ("nftables", table("ip saddr @staff tcp dport 80 accept")),
+        ("nftables", table("ct state established accept; ip saddr 10.0.0.9 drop")),
+    ] {
+        let open =
+            format!("PATH=/etc:$PATH lvs-doctor firewall {tool} 10.0.0.1 10.0.0.2 -f /run/rules >/run/open");
+        director.ok(&["sh", "-ec", &format!("nft flush ruleset; {firewall}; {open}; sh /run/open")]);
+
+        let request = "lab get 10.0.0.100:80 tcp";
+        wait(20 * SECONDS, request, || allowed.run(request).status == 0);
+        assert_ne!(denied.run(request).status, 0, "{firewall}");
+    }
+}

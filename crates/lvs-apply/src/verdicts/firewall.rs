@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use lvs_core::addr::{Endpoint, Family};
+use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::Protocol;
-use lvs_core::runtime::firewall::{Inbound, Ruleset};
+use lvs_core::runtime::firewall::{self, Ruleset};
 use lvs_core::shell;
 use lvs_protocol::paths::Transport;
 use lvs_protocol::plan::Service;
@@ -56,11 +56,15 @@ pub(crate) fn evaluate(
     let mut verdicts = Vec::new();
     for &(protocol, address) in ports {
         let to = Endpoint::new(address.ip(), address.port());
-        let number = u8::try_from(protocol.number()).unwrap_or_default();
-        let packet = Inbound::new(None, Family::of(to.addr), number).to(to.addr);
-        let packet = if to.port == 0 { packet } else { packet.port(to.port) };
-
-        if let Some(drop) = rules.drops(&packet).first() {
+        // The diagnosis after the change tests the other packets, which depend on the real servers.
+        let service = firewall::Service {
+            interface: None,
+            protocol,
+            vip: to,
+            servers: Vec::new(),
+            keeps_conntrack: false,
+        };
+        if let Some((_, drop)) = service.obstacle(rules) {
             let message = format!("the firewall drops new connections to {protocol} {to} ({})", drop.rule);
             verdicts.push(Code::Firewall.failed(message, help(new_rules)));
         }

@@ -3,19 +3,28 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use lvs_core::addr::Family;
+use anyhow::{Result, bail};
+use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
-use lvs_core::runtime::firewall::{AllowList, Field, Inbound, Position, Ruleset, allow_list, remaining_drop};
+use lvs_core::runtime::firewall::{AllowList, Field, Inbound, Ruleset, allow_list};
 
 use super::ports::{self, Ports};
-use super::rules::Group;
 use super::site::Site;
 use super::traffic::Traffic;
-use super::{Tool, iptables, manager, nftables};
+use super::{Tool, manager};
+
+const FTP_PORT: u16 = 21;
 
 /// Marks the services that must not be opened. Returns a warning for each service that not all clients will reach.
-pub(super) fn restrict(tool: Tool, site: &Site, traffic: &mut Traffic, present: &Ruleset) -> Vec<String> {
-    let places = service_places(tool, present);
+///
+/// # Errors
+/// A rule that cannot be read may be an allow list.
+pub(super) fn restrict(
+    tool: Tool,
+    site: &Site,
+    traffic: &mut Traffic,
+    present: &Ruleset,
+) -> Result<Vec<String>> {
     let is_inactive = matches!(tool, Tool::Firewalld | Tool::Ufw) && manager(present) != Some(tool);
     // Only firewalld's rules are limited to the configured interfaces.
     let mut opened_on: Vec<_> = site.interfaces().into_iter().map(Some).collect();
@@ -26,13 +35,16 @@ pub(super) fn restrict(tool: Tool, site: &Site, traffic: &mut Traffic, present: 
     let mut warnings = Vec::new();
     for service in &mut traffic.services {
         let allow_list = strictest_allow_list(service.key, site, &opened_on, present);
+        if let Some(AllowList { rule, .. }) = allow_list.as_ref().filter(|list| list.is_unreadable()) {
+            bail!(
+                "this rule may admit only some clients, but nft cannot show its conditions: {rule}\n\
+                 install iptables, or write the rule without the extensions of iptables"
+            );
+        }
         service.is_restricted =
             is_inactive || allow_list.as_ref().is_some_and(|list| list.bypassed_by.is_none());
 
-        let name = match service.key {
-            ServiceKey::Addr { protocol, vip } => format!("{protocol} {vip}"),
-            ServiceKey::Mark { mark, .. } => format!("mark {mark}"),
-        };
+        let name = service.name();
         if is_inactive {
             warnings.push(format!(
                 "{name} was not opened, because the rules of {tool} are not loaded; enable it, and print these commands again"
@@ -45,11 +57,19 @@ pub(super) fn restrict(tool: Tool, site: &Site, traffic: &mut Traffic, present: 
                     how_to_delete(tool, &open)
                 ),
             });
-        } else if let Some(rule) = blocking_rule(service.key, site, &places, present) {
-            warnings.push(format!("{name} stays closed, because a rule still drops its clients: {rule}"));
+        }
+
+        // With NAT, connection tracking admits the data connections, as it must for any FTP server.
+        let is_ftp =
+            matches!(service.key, ServiceKey::Addr { protocol: Protocol::Tcp, vip } if vip.port == FTP_PORT);
+        if is_ftp && !service.is_nat {
+            warnings.push(format!(
+                "{name} is FTP, but the servers' range of passive data ports was not opened; \
+                 give that range and port {FTP_PORT} one firewall mark, and balance the mark"
+            ));
         }
     }
-    warnings
+    Ok(warnings)
 }
 
 /// Says how to delete the rule that opens a service. `listed` can be in nft's syntax whichever tool has added it.
@@ -102,8 +122,7 @@ struct Sample {
 
 impl Sample {
     fn packet<'a>(&self, interface: Option<&'a str>) -> Inbound<'a> {
-        let protocol = u8::try_from(self.protocol.number()).unwrap_or_default();
-        Inbound::new(interface, Family::of(self.vip), protocol).to(self.vip).port(self.port)
+        Inbound::opening(interface, self.protocol, Endpoint::new(self.vip, self.port))
     }
 }
 
@@ -129,35 +148,4 @@ fn samples(key: ServiceKey, site: &Site, present: &Ruleset) -> Vec<Sample> {
         samples.extend(ports.range(first..=last).map(|&port| Sample { vip, protocol, port }));
     }
     samples
-}
-
-/// Returns the rule that drops a service's clients before they reach the new rules at `places`.
-fn blocking_rule(key: ServiceKey, site: &Site, places: &[Position<'_>], present: &Ruleset) -> Option<String> {
-    for Ports { vip, protocol, first, .. } in ports::of(key, site, present) {
-        for interface in site.interfaces_for(vip) {
-            let packet = Sample { vip, protocol, port: first }.packet(Some(interface));
-            if let Some(rule) = remaining_drop(present, places, &packet) {
-                return Some(rule);
-            }
-        }
-    }
-    None
-}
-
-/// Returns the places at which the tool's commands accept the services.
-fn service_places(tool: Tool, present: &Ruleset) -> Vec<Position<'_>> {
-    let starts_of = |suffix| {
-        let chains = present.chains().iter().filter(|chain| chain.name.ends_with(suffix));
-        chains
-            .filter(|chain| !chain.name.contains("policy_"))
-            .map(|chain| Position { chain, index: 0 })
-            .collect()
-    };
-    let position = |base| Group::Services.position(present, base);
-    match tool {
-        Tool::Firewalld => starts_of("_allow"),
-        Tool::Ufw => starts_of("-after-input"),
-        Tool::Nftables => nftables::filters(present, "input").map(position).collect(),
-        Tool::Iptables => iptables::filters(present, "input").map(position).collect(),
-    }
 }

@@ -16,7 +16,11 @@ use super::traffic::{Message, Traffic};
 
 /// Applies a change without a reload, which would stall connections, and stores it only if that has worked.
 const ADD_FUNCTION: &str = r#"# A stored rule that cannot be loaded would close all ports at the next boot, so each is loaded first.
-add() { firewall-cmd -q "$@"; firewall-cmd -q --permanent "$@"; }"#;
+add() {
+  said=$(firewall-cmd "$@" 2>&1 && firewall-cmd --permanent "$@" 2>&1) && return
+  printf 'firewall-cmd %s\n%s\n' "$*" "$said" >&2
+  exit 1
+}"#;
 const FIND_ZONE: &str = r#"  zone=$(firewall-cmd --get-zone-of-interface="$interface" 2>/dev/null) || zone=$(firewall-cmd --get-default-zone)"#;
 /// A zone that lists a client as its source takes precedence over the zone of the interface.
 const WARN_OF_SOURCE_ZONES: &str = r#"for zone in $(firewall-cmd --get-active-zones | awk '/^[^ ]/ { zone = $1 } /sources:/ { print zone }'); do
@@ -52,8 +56,8 @@ pub(super) fn commands(site: &Site, traffic: &Traffic, present: &Ruleset) -> Vec
 
             accepted.insert(firewalld_accept_too_big(vip));
             untracked.insert(firewalld_notrack(vip, &Conditions::too_big(family).iptables));
-            if protocol == Protocol::Tcp {
-                untracked.insert(firewalld_notrack(vip, &format!("-p tcp --dport {}", ports.text(':'))));
+            if protocol != Protocol::Udp {
+                untracked.insert(firewalld_notrack(vip, &format!("-p {name} --dport {}", ports.text(':'))));
             }
         }
     }

@@ -25,7 +25,7 @@ pub(super) fn commands(rules: &[Rule], present: &Ruleset) -> Option<Vec<String>>
             lines.push(group.comment().to_owned());
             lines.extend(fill_chain(base, chain_name(group), &members));
             let position = group.position(present, base);
-            if group == Group::Services {
+            if group.follows_denials() {
                 lines.extend(move_jumps(present, position, chain_name(group)));
             }
             lines.push(add_jump(position, chain_name(group)));
@@ -49,6 +49,7 @@ fn chain_name(group: Group) -> &'static str {
         Group::Services => "lvs_services",
         Group::Cluster => "lvs_cluster",
         Group::Replies => "lvs_replies",
+        Group::Outgoing => "lvs_outgoing",
     }
 }
 
@@ -66,7 +67,7 @@ fn fill_chain(base: &Chain, name: &str, rules: &[&Rule]) -> Vec<String> {
 fn add_jump(position: Position<'_>, target: &str) -> String {
     format!(
         "nft list chain {} | grep 'jump {target}' >/dev/null ||\n  nft {}",
-        full_name(position.chain),
+        position.chain.nft_name(),
         insert_jump(position, target)
     )
 }
@@ -82,7 +83,7 @@ fn move_jumps(present: &Ruleset, position: Position<'_>, target: &str) -> Vec<St
                 continue;
             }
 
-            let (name, insert) = (full_name(chain), insert_jump(position, target));
+            let (name, insert) = (chain.nft_name(), insert_jump(position, target));
             lines.push(format!(
                 "nft -a list chain {name} | grep {} >/dev/null &&\n  nft {insert} \\; delete rule {name} handle {}",
                 word(&format!("{rule}$")),
@@ -94,15 +95,6 @@ fn move_jumps(present: &Ruleset, position: Position<'_>, target: &str) -> Vec<St
 }
 
 /// Returns the arguments of nft that put a jump at a position.
-fn insert_jump(Position { chain, index }: Position<'_>, target: &str) -> String {
-    let name = full_name(chain);
-    match chain.rules.get(index).and_then(|rule| rule.rsplit_once("# handle ")) {
-        _ if index == 0 => format!("insert rule {name} jump {target}"),
-        Some((_, handle)) => format!("insert rule {name} position {} jump {target}", word(handle)),
-        None => format!("add rule {name} jump {target}"),
-    }
-}
-
-fn full_name(chain: &Chain) -> String {
-    format!("{} {} {}", chain.family, word(&chain.table), word(&chain.name))
+fn insert_jump(position: Position<'_>, target: &str) -> String {
+    position.nft_insertion(&format!("jump {target}"))
 }

@@ -18,8 +18,8 @@ pub(super) fn of(tool: Tool, site: &Site, traffic: &Traffic) -> Vec<String> {
         Tool::Firewalld => {}
         Tool::Ufw => notes.push("The rules are in the files of /etc/ufw, so 'ufw status' does not list them."),
         Tool::Nftables => notes.extend([
-            "The commands fit this host's present rules. For the next boot, copy the lvs_ chains and the jumps to them",
-            "from 'nft list ruleset' into /etc/nftables.conf, or on RHEL /etc/sysconfig/nftables.conf.",
+            "The commands fit this host's present rules. For the next boot, copy the lvs_ chains, the jumps to them and any new",
+            "NAT rule from 'nft list ruleset' into /etc/nftables.conf, or on RHEL /etc/sysconfig/nftables.conf.",
         ]),
         Tool::Iptables => notes.extend([
             "The commands fit this host's present rules. For the next boot, run 'netfilter-persistent save',",
@@ -35,8 +35,9 @@ pub(super) fn of(tool: Tool, site: &Site, traffic: &Traffic) -> Vec<String> {
     }
     if site.is_routed {
         notes.push("Also admit TCP port 179 (BGP) and UDP port 3784 (BFD) from the routers.");
-    } else if site.routers.is_empty() {
-        notes.push("VRRP stays closed, because the configuration has no instance.");
+    }
+    if traffic.is_output_filtered {
+        notes.push("Also let the health checks leave this host.");
     }
 
     let mut lines: Vec<_> = notes.into_iter().map(|note| format!("# {note}")).collect();

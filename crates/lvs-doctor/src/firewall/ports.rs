@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use lvs_core::addr::Family;
+use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
 use lvs_core::runtime::firewall::{Action, Field, Rule, Ruleset};
 
@@ -20,6 +20,11 @@ pub(super) struct Ports {
 impl Ports {
     pub(super) fn all(vip: IpAddr, protocol: Protocol) -> Self {
         Self { vip, protocol, first: 1, last: u16::MAX }
+    }
+
+    /// Returns the VIP with its single port, or else with port 0.
+    pub(super) fn endpoint(self) -> Endpoint {
+        Endpoint::new(self.vip, if self.first == self.last { self.first } else { 0 })
     }
 
     /// Returns the ports in the syntax of a tool that separates a range with `separator`.

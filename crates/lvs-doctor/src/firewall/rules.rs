@@ -1,13 +1,18 @@
 //! Expresses the traffic as rules that accept packets, for the tools that take the conditions of iptables or nft.
 
+use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::net::IpAddr;
 
 use lvs_core::addr::{Endpoint, Family};
-use lvs_core::ipvs::table::{Protocol, ServiceKey};
+use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey, Tunnel};
 use lvs_core::runtime::firewall::{Chain, Position, Ruleset, end_of_specific_rules};
-use lvs_protocol::firewall_rules::{Conditions, protocol_name};
+use lvs_protocol::firewall_rules::Conditions;
 
-use super::traffic::{Message, Traffic};
+use super::traffic::{IPIP, Message, Traffic};
+
+const IPV6_IN_IP: u8 = 41;
+const GRE: u8 = 47;
 
 /// The purpose of a rule, which decides its place among the administrator's rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,20 +23,31 @@ pub(super) enum Group {
     Cluster,
     /// Precedes all other rules of the forward chain.
     Replies,
+    /// Follows the rules of the output chain that deny certain packets.
+    Outgoing,
 }
 
 impl Group {
-    pub(super) const ALL: [Self; 3] = [Self::Services, Self::Cluster, Self::Replies];
+    pub(super) const ALL: [Self; 4] = [Self::Services, Self::Cluster, Self::Replies, Self::Outgoing];
 
     pub(super) fn hook(self) -> &'static str {
-        if self == Self::Replies { "forward" } else { "input" }
+        match self {
+            Self::Services | Self::Cluster => "input",
+            Self::Replies => "forward",
+            Self::Outgoing => "output",
+        }
+    }
+
+    pub(super) fn follows_denials(self) -> bool {
+        matches!(self, Self::Services | Self::Outgoing)
     }
 
     /// Returns the place for this group's rules among those that packets pass from `base`.
     pub(super) fn position<'a>(self, present: &'a Ruleset, base: &'a Chain) -> Position<'a> {
-        match self {
-            Self::Services => end_of_specific_rules(present, base),
-            Self::Cluster | Self::Replies => Position { chain: base, index: 0 },
+        if self.follows_denials() {
+            end_of_specific_rules(present, base)
+        } else {
+            Position { chain: base, index: 0 }
         }
     }
 
@@ -39,9 +55,12 @@ impl Group {
         match self {
             Self::Services => "# Opens the services to all sources, except those that your rules deny.",
             Self::Cluster => {
-                "# The directors' packets, and those of open connections that connection tracking considers invalid."
+                "# The directors' packets, and those of open connections that connection tracking does not recognize."
             }
             Self::Replies => "# The replies of the NAT real servers, which a new master does not track yet.",
+            Self::Outgoing => {
+                "# The packets for the other directors, and those that IPVS sends to the real servers."
+            }
         }
     }
 }
@@ -65,22 +84,16 @@ pub(super) fn of(traffic: &Traffic) -> Vec<Rule> {
     }
 
     for service in &traffic.services {
-        let (family, packets) = match service.key {
-            ServiceKey::Addr { protocol, vip } => {
-                let (family, packets) =
-                    (Family::of(vip.addr), to(vip.addr).and(&Conditions::port(protocol, vip.port)));
-                if protocol == Protocol::Tcp {
-                    add(Group::Cluster, family, packets.invalid());
-                }
-                (family, packets)
+        let (family, packets) = (service.key.family(), of_service(service.key));
+        match service.key {
+            ServiceKey::Addr { protocol: Protocol::Tcp, .. } => {
+                add(Group::Cluster, family, packets.unrecognized());
             }
-            ServiceKey::Mark { mark, family } => {
-                let nft = format!("meta protocol {} meta mark {mark}", header(family));
-                let packets = Conditions::new(format!("-m mark --mark {mark}"), nft);
-                add(Group::Cluster, family, packets.and(&Conditions::port(Protocol::Tcp, 0)).invalid());
-                (family, packets)
+            ServiceKey::Addr { .. } => {}
+            ServiceKey::Mark { .. } => {
+                add(Group::Cluster, family, packets.and(&Conditions::port(Protocol::Tcp, 0)).unrecognized());
             }
-        };
+        }
         if !service.is_restricted {
             add(Group::Services, family, packets);
         }
@@ -92,7 +105,62 @@ pub(super) fn of(traffic: &Traffic) -> Vec<Rule> {
     for &(protocol, server) in &traffic.nat_servers {
         add(Group::Replies, Family::of(server.addr), replies(protocol, server));
     }
+    if traffic.is_output_filtered {
+        outgoing(traffic)
+            .into_iter()
+            .for_each(|(family, conditions)| add(Group::Outgoing, family, conditions));
+    }
     rules
+}
+
+fn outgoing(traffic: &Traffic) -> BTreeSet<(Family, Conditions)> {
+    let mut rules = BTreeSet::new();
+    for &(message, director) in &traffic.messages {
+        let family = Family::of(director.addr);
+        let groups = if family == Family::Inet { "224.0.0.0/4" } else { "ff00::/8" };
+        let packets = match message {
+            Message::Sync { group: Some(_), .. } => vec![of_message(message)],
+            Message::Protocol(IPIP) => vec![to_network(family, director).and(&of_message(message))],
+            _ => [to_network(family, director), to_network(family, groups)]
+                .map(|to| to.and(&of_message(message)))
+                .into(),
+        };
+        rules.extend(packets.into_iter().map(|conditions| (family, conditions)));
+    }
+
+    for service in &traffic.services {
+        rules
+            .extend(service.servers.iter().map(|&(server, forward)| forwarded(service.key, server, forward)));
+    }
+    for &vip in &traffic.balanced_vips {
+        rules.insert((Family::of(vip), to(vip).and(&Conditions::too_big(Family::of(vip)))));
+    }
+    rules
+}
+
+/// Selects the packets that IPVS sends to a real server.
+fn forwarded(key: ServiceKey, server: Endpoint, forward: Forward) -> (Family, Conditions) {
+    let packets = match (forward, key) {
+        (Forward::Tunnel(Tunnel::Ipip), _) if key.family() == Family::Inet => {
+            of_message(Message::Protocol(IPIP))
+        }
+        (Forward::Tunnel(Tunnel::Ipip), _) => of_message(Message::Protocol(IPV6_IN_IP)),
+        (Forward::Tunnel(Tunnel::Gre { .. }), _) => of_message(Message::Protocol(GRE)),
+        (Forward::Tunnel(Tunnel::Gue { port, .. }), _) => Conditions::port(Protocol::Udp, port),
+        (Forward::Masq, ServiceKey::Addr { protocol, .. }) => Conditions::port(protocol, server.port),
+        _ => return (key.family(), of_service(key)),
+    };
+    (Family::of(server.addr), to(server.addr).and(&packets))
+}
+
+fn of_service(key: ServiceKey) -> Conditions {
+    match key {
+        ServiceKey::Addr { protocol, vip } => to(vip.addr).and(&Conditions::port(protocol, vip.port)),
+        ServiceKey::Mark { mark, family } => Conditions::new(
+            format!("-m mark --mark {mark}"),
+            format!("meta protocol {} meta mark {mark}", header(family)),
+        ),
+    }
 }
 
 /// Returns nft's name for the IP header, which is also that of the tables for this family.
@@ -101,7 +169,11 @@ pub(super) fn header(family: Family) -> &'static str {
 }
 
 fn to(address: IpAddr) -> Conditions {
-    Conditions::new(format!("-d {address}"), format!("{} daddr {address}", header(Family::of(address))))
+    to_network(Family::of(address), address)
+}
+
+fn to_network(family: Family, network: impl Display) -> Conditions {
+    Conditions::new(format!("-d {network}"), format!("{} daddr {network}", header(family)))
 }
 
 fn of_message(message: Message) -> Conditions {
@@ -114,12 +186,7 @@ fn of_message(message: Message) -> Conditions {
     }
 }
 
-fn replies(protocol: Protocol, Endpoint { addr, port }: Endpoint) -> Conditions {
-    let from = Conditions::new(format!("-s {addr}"), format!("{} saddr {addr}", header(Family::of(addr))));
-    let name = protocol_name(protocol);
-    let packets = from.and(&match port {
-        0 => Conditions::port(protocol, 0),
-        _ => Conditions::new(format!("-p {name} --sport {port}"), format!("{name} sport {port}")),
-    });
+fn replies(protocol: Protocol, server: Endpoint) -> Conditions {
+    let packets = Conditions::source(protocol, server);
     if protocol == Protocol::Tcp { packets.not_opening() } else { packets }
 }

@@ -115,15 +115,14 @@ impl Site {
         of_routers.chain(of_sync).map(String::as_str).filter(|name| !name.is_empty()).collect()
     }
 
-    /// Returns the interfaces on which the clients of a VIP arrive. Without a configured one, that may be any.
-    pub(super) fn interfaces_for(&self, vip: IpAddr) -> BTreeSet<&str> {
-        let router = self.routers.iter().find(|router| router.vips.contains(&vip));
-        match router.and_then(|router| router.interface.as_deref()) {
-            Some(name) => BTreeSet::from([name]),
-            None => {
-                self.addresses.iter().map(|(name, _)| name.as_str()).filter(|name| *name != "lo").collect()
-            }
-        }
+    /// Returns the interface on which the clients of a VIP arrive, if the configuration leaves only one.
+    pub(super) fn interface_for(&self, vip: IpAddr) -> Option<&str> {
+        let router = self.routers.iter().find(|router| router.vips.contains(&vip))?;
+        router.interface.as_deref().filter(|name| router.devices.iter().all(|device| device == name))
+    }
+
+    pub(super) fn has(&self, address: IpAddr) -> bool {
+        self.addresses.iter().any(|(_, own)| *own == address)
     }
 
     fn load(&mut self, file: String) -> Result<Config> {

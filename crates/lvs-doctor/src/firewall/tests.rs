@@ -14,8 +14,8 @@ fn instance(interface: &str, vip: &str, lines: &str) -> String {
     )
 }
 
-/// Returns the script for a host with 10.0.0.1 on eth0, 10.1.0.1 on eth1, and only IPv6 on eth2.
-fn printed(tool: Tool, text: &str, directors: &str, present: &Ruleset) -> Result<String> {
+/// Describes a host with 10.0.0.1 on eth0, 10.1.0.1 on eth1, and only IPv6 on eth2.
+fn host(text: &str, directors: &str) -> Result<(Site, Traffic)> {
     let config = parse("test", text.as_bytes(), &mut NoFiles, &Env::default()).0;
     let addresses = [("eth0", "10.0.0.1"), ("eth1", "10.1.0.1"), ("eth2", "2001:db8::1")];
     let mut site = Site {
@@ -25,7 +25,13 @@ fn printed(tool: Tool, text: &str, directors: &str, present: &Ruleset) -> Result
     };
     site.use_instances(config);
     let directors: Vec<_> = directors.split(' ').map(|text| parse_director(text).unwrap()).collect();
-    script(tool, &site, Traffic::of(&site, &directors)?, present)
+    let traffic = Traffic::of(&site, &directors)?;
+    Ok((site, traffic))
+}
+
+fn printed(tool: Tool, text: &str, directors: &str, present: &Ruleset) -> Result<String> {
+    let (site, traffic) = host(text, directors)?;
+    script(tool, &site, traffic, present, "check")
 }
 
 /// Returns the conditions of the iptables rules for the directors' packets.
@@ -47,6 +53,13 @@ fn floating_ip_needs_only_its_advertisements() {
         with("authentication {\nauth_type AH\nauth_pass x\n}"),
         ["10.0.0.1/32 -p 51", "10.0.0.2/32 -p 51"]
     );
+}
+
+#[test]
+fn director_without_an_instance_admits_vrrp_for_later() {
+    assert!(messages(WEB, DIRECTORS).contains(&"10.0.0.2/32 -p 112".to_owned()));
+    let ipv6 = messages(WEB, "2001:db8::1 2001:db8::2");
+    assert_eq!(ipv6, ["fe80::/10 -p 112", "0.0.0.0/32 -d 224.0.0.81 -p udp --dport 8848"]);
 }
 
 #[test]
@@ -146,6 +159,8 @@ fn service_with_an_allow_list_is_not_opened() {
             Tool::Iptables,
             filter_table("INPUT -j WEB; WEB -s 10.0.0.9 -j RETURN; WEB -p tcp --dport 80 -j ACCEPT"),
         ),
+        (Tool::Iptables, filter_table("INPUT -m set --match-set pairs src,dst -j ACCEPT")),
+        (Tool::Iptables, filter_table("INPUT -i lo -p tcp --dport 80 -j ACCEPT")),
         (Tool::Ufw, filter_table(&format!("{ufw} -s 10.0.0.8 -p tcp --dport 80 -j ACCEPT"))),
         (Tool::Nftables, inet_table("filter", "ip saddr @staff tcp dport { 22, 80 } accept", "")),
         (Tool::Nftables, inet_table("filter", "ip saddr . tcp dport @pairs accept", &port_sets(80))),
@@ -211,16 +226,81 @@ fn mark_for_all_ports_is_limited_only_by_rules_for_its_vip() {
 }
 
 #[test]
-fn rule_that_still_drops_the_clients_is_named() {
-    let (by_interface, world) = ("iifname vmap { \"eth0\" : jump world }", "chain world {; reject; }");
-    for (tool, present, rule) in [
-        (Tool::Iptables, filter_table("INPUT -s 10.0.0.8 -j ACCEPT; INPUT -i eth0 -j DROP"), "-i eth0"),
-        (Tool::Iptables, filter_table("INPUT -p tcp --tcp-flags FIN,SYN,RST,ACK SYN -j DROP"), "SYN -j DROP"),
-        (Tool::Nftables, inet_table("filter", by_interface, world), "reject"),
+fn rule_that_nft_cannot_show_is_refused() {
+    let present = inet_table("filter", "ip saddr 10.0.0.8 meta l4proto 6 xt match multiport accept", "");
+    let error = printed(Tool::Nftables, WEB, DIRECTORS, &present).unwrap_err().to_string();
+    assert!(error.contains("xt match multiport"), "{error}");
+}
+
+/// Returns the failures and the warnings of the final test.
+fn checked(text: &str, saved: &str) -> (String, String) {
+    let (site, traffic) = host(&(instance("eth0", "10.0.0.100", "") + text), DIRECTORS).unwrap();
+    let rules = Ruleset::from_saved("ip", &saved.replace("; ", "\n"));
+    let outcome = check::evaluate(&site, &traffic, &rules, text.contains("NAT"));
+    (outcome.failures.lines().concat(), outcome.warnings.lines().concat())
+}
+
+#[test]
+fn final_test_names_the_rule_that_is_in_the_way() {
+    let (sctp, nat) = (WEB.replace("TCP", "SCTP"), WEB.replace("DR", "NAT"));
+    let limit = "-A INPUT -p tcp -m state --state NEW -m recent --update --hitcount 6 -j REJECT";
+    for (site, table, rules, effect) in [
+        (WEB, "filter", "-A INPUT -p tcp --tcp-flags FIN,SYN,RST,ACK SYN -j DROP", "new connections"),
+        (WEB, "mangle", "-A PREROUTING -m conntrack --ctstate INVALID -j DROP", "FIN and RST"),
+        (
+            WEB,
+            "mangle",
+            "-A INPUT -s 10.0.0.8 -j ACCEPT; -A INPUT -p tcp ! --tcp-flags SYN,ACK SYN -m state --state NEW -j DROP",
+            "each packet after the first",
+        ),
+        (WEB, "mangle", limit, "counts every packet"),
+        (WEB, "filter", "-A OUTPUT -m state --state UNTRACKED -j DROP", "outgoing packets"),
+        (WEB, "raw", "-A PREROUTING -s 10.0.0.2 -p 112 -j DROP", "IP protocol 112 from 10.0.0.2"),
+        (WEB, "filter", "-A OUTPUT -p udp -j DROP", "outgoing UDP port 8848"),
+        (&sctp, "filter", "-A INPUT -m conntrack --ctstate INVALID -j DROP", "each packet after the first"),
+        (&nat, "nat", "-A POSTROUTING -o eth0 -j MASQUERADE", "translates the replies"),
     ] {
-        let warning = outcome(tool, &present).1;
-        assert!(warning.contains("stays closed") && warning.contains(rule), "{rule}: {warning}");
+        let failures = checked(site, &format!("*{table}; {rules}")).0;
+        let rule = rules.rsplit("; ").next().unwrap();
+        assert!(failures.contains(effect) && failures.ends_with(rule), "{rules}: {failures}");
     }
+}
+
+#[test]
+fn final_test_passes_denials_and_only_warns_of_a_closed_network() {
+    let denials = "*filter; -A INPUT -s 10.0.0.9 -j DROP; -A INPUT -m set --match-set banned src -j DROP";
+    assert_eq!(checked(WEB, denials), (String::new(), String::new()));
+
+    let (failures, warnings) =
+        checked(WEB, "*filter; -A INPUT -s 10.0.0.0/8 -j ACCEPT; -A INPUT -i eth0 -j DROP");
+    assert!(
+        failures.is_empty() && warnings.contains("stays closed") && warnings.contains("-i eth0"),
+        "{warnings}"
+    );
+}
+
+#[test]
+fn outgoing_packets_are_admitted_only_where_they_are_filtered() {
+    let has_rule = |kind: &str, saved, rule| {
+        let script =
+            printed(Tool::Iptables, &WEB.replace("DR", kind), DIRECTORS, &Ruleset::from_saved("ip", saved));
+        script.unwrap().contains(&format!("-I OUTPUT 1 {rule} -j ACCEPT"))
+    };
+    for (kind, rule) in [
+        ("DR", "-d 10.0.0.100 -p tcp --dport 80"),
+        ("NAT", "-d 10.0.0.11 -p tcp --dport 80"),
+        ("TUN", "-d 10.0.0.11 -p 4"),
+    ] {
+        assert!(has_rule(kind, "*filter\n:OUTPUT DROP\n", rule), "{kind}");
+        assert!(!has_rule(kind, "*filter\n:OUTPUT ACCEPT\n", rule), "{kind}");
+    }
+}
+
+#[test]
+fn ftp_service_names_its_missing_range() {
+    let script =
+        printed(Tool::Iptables, &WEB.replace(" 80 ", " 21 "), DIRECTORS, &Ruleset::default()).unwrap();
+    assert!(script.contains("range of passive data ports"), "{script}");
 }
 
 #[test]

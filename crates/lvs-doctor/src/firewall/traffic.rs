@@ -5,12 +5,12 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use anyhow::{Result, bail};
 use lvs_core::addr::{Endpoint, Family, Prefix};
-use lvs_core::ipvs::plan::{SYNC_GROUP, SYNC_PORT};
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey};
 
 use super::site::{Router, Site};
+use crate::config_summary::sync_destination;
 
-const IPIP: u8 = 4;
+pub(super) const IPIP: u8 = 4;
 const AH: u8 = 51;
 const VRRP: u8 = 112;
 const LINK_LOCAL: Prefix = Prefix { addr: IpAddr::V6(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0)), len: 10 };
@@ -25,13 +25,24 @@ pub(super) enum Message {
 }
 
 /// A virtual service.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Service {
     pub key: ServiceKey,
+    /// The real servers on other hosts.
+    pub servers: Vec<(Endpoint, Forward)>,
     /// True if all replies pass the director, so that connection tracking can follow the connections.
     pub is_nat: bool,
     /// True if the administrator's rules alone decide which clients may connect.
     pub is_restricted: bool,
+}
+
+impl Service {
+    pub(super) fn name(&self) -> String {
+        match self.key {
+            ServiceKey::Addr { protocol, vip } => format!("{protocol} {vip}"),
+            ServiceKey::Mark { mark, .. } => format!("mark {mark}"),
+        }
+    }
 }
 
 /// The packets that a director must accept.
@@ -44,6 +55,8 @@ pub(super) struct Traffic {
     pub balanced_vips: BTreeSet<IpAddr>,
     /// The sources of the replies that the director forwards.
     pub nat_servers: BTreeSet<(Protocol, Endpoint)>,
+    /// True if the firewall also drops the outgoing packets that no rule accepts.
+    pub is_output_filtered: bool,
 }
 
 impl Traffic {
@@ -55,7 +68,9 @@ impl Traffic {
 
         for (key, entry) in &site.table.services {
             let is_nat = entry.servers.values().all(|server| server.forward == Forward::Masq);
-            traffic.services.push(Service { key: *key, is_nat, is_restricted: false });
+            let remote = entry.servers.iter().filter(|(at, _)| !at.addr.is_loopback() && !site.has(at.addr));
+            let servers = remote.map(|(at, server)| (*at, server.forward)).collect();
+            traffic.services.push(Service { key: *key, servers, is_nat, is_restricted: false });
 
             let protocol = match *key {
                 ServiceKey::Addr { protocol, vip } => {
@@ -80,6 +95,15 @@ impl Traffic {
             let protocol = if router.uses_ah { AH } else { VRRP };
             traffic.admit(Message::Protocol(protocol), directors.of_router(router)?);
         }
+        // A new director is opened before it has its options. If VRRP stayed closed, each director would become master.
+        if site.routers.is_empty() {
+            let families: BTreeSet<_> =
+                directors.addresses.iter().chain(&site.vips()).copied().map(Family::of).collect();
+            for family in families {
+                traffic.admit(Message::Protocol(VRRP), directors.multicast_sources(family, None)?);
+            }
+            traffic.admit(Message::Protocol(IPIP), directors.of_family(Family::Inet));
+        }
         if !traffic.services.is_empty() {
             traffic.admit_connection_sync(&directors)?;
         }
@@ -99,9 +123,7 @@ impl Traffic {
     fn admit_connection_sync(&mut self, directors: &Directors<'_>) -> Result<()> {
         let Site { routers, sync_daemon, .. } = directors.site;
         let daemon = sync_daemon.as_ref();
-        let port = daemon.map(|daemon| *daemon.port).filter(|port| *port != 0).unwrap_or(SYNC_PORT);
-        let group =
-            daemon.and_then(|daemon| daemon.group.as_ref()).map_or(SYNC_GROUP.into(), |group| group.value);
+        let Endpoint { addr: group, port } = sync_destination(daemon);
         let message = Message::Sync { port, group: None };
 
         let interfaces: Vec<_> = match daemon {
@@ -112,7 +134,11 @@ impl Traffic {
         };
         for interface in interfaces {
             self.admit(message, directors.multicast_sources(Family::of(group), interface)?);
-            if group.is_ipv4() && interface.is_some_and(|name| directors.is_unnumbered(name)) {
+            let is_unnumbered = match interface {
+                Some(name) => directors.is_unnumbered(name),
+                None => directors.of_family(Family::Inet).is_empty(),
+            };
+            if group.is_ipv4() && is_unnumbered {
                 self.admit(
                     Message::Sync { port, group: Some(group) },
                     vec![host(Ipv4Addr::UNSPECIFIED.into())],
@@ -146,7 +172,7 @@ impl<'a> Directors<'a> {
         {
             bail!("{vip} is a VIP\nname the directors' own addresses");
         }
-        if !site.addresses.iter().any(|(_, own)| given.contains(own)) {
+        if !given.iter().any(|address| site.has(*address)) {
             bail!(
                 "none of the addresses belongs to this host\nrun this on each director, and name all of them"
             );
@@ -156,8 +182,7 @@ impl<'a> Directors<'a> {
         for router in &site.routers {
             addresses.extend(router.peers.iter().chain(&router.source));
         }
-        let is_own = |address: &IpAddr| site.addresses.iter().any(|(_, own)| own == address);
-        if !site.routers.is_empty() && addresses.iter().all(is_own) {
+        if !site.routers.is_empty() && addresses.iter().all(|address| site.has(*address)) {
             bail!(
                 "all of the addresses belong to this host\nalso name the other directors, or each would become master"
             );

@@ -11,7 +11,7 @@ use super::rules::{Group, Rule};
 pub(super) fn commands(rules: &[Rule]) -> Vec<String> {
     let mut lines = Vec::new();
     for group in Group::ALL {
-        let stage = if group == Group::Services { "after" } else { "before" };
+        let stage = if group.follows_denials() { "after" } else { "before" };
         let mut members = rules.iter().filter(|rule| rule.group == group).peekable();
         if members.peek().is_some() {
             lines.push(group.comment().to_owned());

@@ -292,7 +292,11 @@ impl RoutedResult {
             let sentence =
                 format!("{bypass}: the SNAT rule has no effect on IPVS while net.ipv4.vs.conntrack is 0");
             return new("nat-conntrack", &at, sentence)
-                .command(set_permanently(IpvsSysctl::Conntrack.name(), 1));
+                .command(set_permanently(IpvsSysctl::Conntrack.name(), 1))
+                .advice(
+                    "then exempt the services' replies from source NAT, as 'ipvsctl settings' shows"
+                        .to_owned(),
+                );
         }
         new("nat-gateway", &at, bypass).advice(if self.is_on_link {
             format!(

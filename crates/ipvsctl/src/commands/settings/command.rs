@@ -93,7 +93,7 @@ fn check(snapshot: &Snapshot) -> Result<Vec<Entry>, Failure> {
     entries.extend(host.neighbours.iter().flat_map(neighbour_limits));
     entries.extend(host.nat_interfaces.iter().map(forwarding));
     let rules = rulesets().map(|listings| Ruleset::parse(&listings));
-    entries.extend(firewall::check(&table, rules.as_ref(), &host.nat_interfaces, host.keeps_conntrack));
+    entries.extend(firewall::check(&table, rules.as_ref(), &host));
     Ok(entries)
 }
 

@@ -2,62 +2,26 @@
 
 use std::collections::BTreeSet;
 
-use lvs_core::addr::{Endpoint, Family};
-use lvs_core::ipvs::table::{Forward, Protocol, ServiceEntry, ServiceKey, Table};
-use lvs_core::runtime::firewall::{ConnectionState, Dropped, Inbound, Ruleset};
+use lvs_core::addr::Family;
+use lvs_core::ipvs::table::{Forward, ServiceKey, Table};
+use lvs_core::runtime::firewall::{ConnectionState, Dropped, Inbound, Ruleset, Service, Stage};
 use lvs_core::shell::word;
 use lvs_protocol::findings::Severity;
-use lvs_protocol::firewall_rules::{Conditions, firewalld_accept_too_big, firewalld_notrack, too_big_name};
-use lvs_protocol::ipvs_sysctl::IpvsSysctl;
-use lvs_protocol::sysctl_command::set_permanently;
+use lvs_protocol::firewall_rules::{
+    self, Conditions, firewalld_accept_too_big, firewalld_notrack, opening_hint, reply_exemption,
+    too_big_name,
+};
 
 use super::entry::Entry;
-use super::host_state::NatInterface;
+use super::host_state::{Host, NatInterface};
 
 /// The limit on services times firewall rules. Every service is evaluated against every rule, and hosts such as
 /// Kubernetes nodes have many thousands of both.
 const MAX_RULE_EVALUATIONS: usize = 2_000_000;
 
-/// Returns the command that makes connection tracking see whole NAT connections.
-fn keep_conntrack() -> String {
-    set_permanently(IpvsSysctl::Conntrack.name(), 1)
-}
-
-/// A virtual service with an address and a port.
-#[derive(Clone, Copy)]
-struct Service<'a> {
-    protocol: Protocol,
-    vip: Endpoint,
-    entry: &'a ServiceEntry,
-}
-
-impl Service<'_> {
-    fn protocol_number(&self) -> u8 {
-        u8::try_from(self.protocol.number()).unwrap_or_default()
-    }
-
-    fn first_packet(&self) -> Inbound<'static> {
-        let packet = Inbound::new(None, Family::of(self.vip.addr), self.protocol_number()).to(self.vip.addr);
-        if self.vip.port == 0 { packet } else { packet.port(self.vip.port) }
-    }
-
-    fn is_nat(&self) -> bool {
-        self.entry.servers.values().all(|server| server.forward == Forward::Masq)
-    }
-
-    fn conditions(&self) -> Conditions {
-        Conditions::port(self.protocol, self.vip.port)
-    }
-}
-
 /// Checks whether the firewall drops traffic of the services in `table`. `rules` is `None` if the firewall rules cannot
-/// be listed. `keeps_conntrack` is true if `net.ipv4.vs.conntrack` is on.
-pub(super) fn check(
-    table: &Table,
-    rules: Option<&Ruleset>,
-    nat: &[NatInterface],
-    keeps_conntrack: bool,
-) -> Vec<Entry> {
+/// be listed.
+pub(super) fn check(table: &Table, rules: Option<&Ruleset>, host: &Host) -> Vec<Entry> {
     let unknown = |meaning| {
         let mut entry = Entry::new("firewall", "firewall", 0, meaning);
         entry.setting.severity = Severity::Unknown;
@@ -65,45 +29,75 @@ pub(super) fn check(
     };
 
     let Some(rules) = rules else {
-        return vec![unknown("the rules cannot be listed; is nft or iptables installed?")];
+        return vec![unknown("the rules cannot be listed; install nft, or iptables for its own rules")];
     };
 
-    let services = table.services.iter().filter_map(|(key, entry)| match *key {
-        ServiceKey::Addr { protocol, vip } => Some(Service { protocol, vip, entry }),
-        ServiceKey::Mark { .. } => None,
-    });
-    let services: Vec<_> = services.collect();
+    let services = services(table, host);
     if services.len().saturating_mul(rules.rules().count()) > MAX_RULE_EVALUATIONS {
         return vec![unknown("there are too many services and rules to evaluate")];
     }
 
-    let (mut blocked, mut open) = (Vec::new(), Vec::new());
-    for service in services {
-        match rules.drops(&service.first_packet()).into_iter().next() {
-            Some(drop) => blocked.push((service, drop)),
-            None => open.push(service),
+    let (mut blocked, mut untracked) = (Vec::new(), Vec::new());
+    for service in &services {
+        match service.obstacle(rules) {
+            Some((stage, drop)) => blocked.push((service, (stage, drop))),
+            None if service.packets(rules).iter().any(|(stage, _)| *stage == Stage::Closing) => {
+                untracked.push(service);
+            }
+            None => {}
         }
     }
 
+    let with_nat: Vec<_> = services.iter().filter(|service| has_nat(service)).collect();
+    let keep_conntrack =
+        firewall_rules::keep_conntrack(rules, with_nat.iter().map(|one| (one.protocol, one.vip)));
     let mut entries = vec![service_ports(&blocked)];
-    // Connection tracking sees a whole connection only with NAT and `net.ipv4.vs.conntrack`. Otherwise it considers the
-    // closing packets and the ICMP errors invalid.
-    let is_tracked = |service: &Service<'_>| keeps_conntrack && service.is_nat();
-    let untracked: Vec<_> = open
-        .into_iter()
-        .filter(|service| service.protocol == Protocol::Tcp && !is_tracked(service))
-        .collect();
-    entries.extend(invalid_packets(rules, &untracked));
-    entries.extend(path_mtu(rules, &untracked));
+    entries.extend(invalid_packets(rules, &untracked, &keep_conntrack));
+    entries.extend(path_mtu(rules, &untracked, &keep_conntrack));
 
-    for interface in nat {
-        if keeps_conntrack {
+    for interface in &host.nat_interfaces {
+        if host.keeps_conntrack {
             entries.extend(nat_replies_after_failover(rules, interface));
         } else if !untracked.is_empty() {
-            entries.extend(nat_replies(rules, interface));
+            entries.extend(nat_replies(rules, interface, &keep_conntrack));
         }
     }
+    if host.keeps_conntrack {
+        entries.extend(translated_replies(rules, &with_nat));
+    }
     entries
+}
+
+/// Returns the virtual services that have an address and a port.
+fn services(table: &Table, host: &Host) -> Vec<Service<'static>> {
+    let mut services = Vec::new();
+    for (key, entry) in &table.services {
+        let ServiceKey::Addr { protocol, vip } = *key else { continue };
+        let remote = entry
+            .servers
+            .iter()
+            .filter(|(at, _)| !at.addr.is_loopback() && !host.addresses.contains(&at.addr));
+        let servers = remote
+            .filter(|(_, server)| server.weight > 0)
+            .map(|(at, server)| (*at, server.forward))
+            .collect();
+        services.push(Service {
+            interface: None,
+            protocol,
+            vip,
+            servers,
+            keeps_conntrack: host.keeps_conntrack,
+        });
+    }
+    services
+}
+
+fn has_nat(service: &Service<'_>) -> bool {
+    service.servers.iter().any(|(_, forward)| *forward == Forward::Masq)
+}
+
+fn conditions(service: &Service<'_>) -> Conditions {
+    Conditions::port(service.protocol, service.vip.port)
 }
 
 fn count<T>(items: &[T]) -> i32 {
@@ -111,7 +105,7 @@ fn count<T>(items: &[T]) -> i32 {
 }
 
 /// Names the first affected service and counts the others.
-fn describe(affected: &[(Service<'_>, Dropped<'_>)]) -> String {
+fn describe<T>(affected: &[(&Service<'_>, T)]) -> String {
     let first = affected
         .first()
         .map(|(service, _)| format!("{} {}", service.protocol, service.vip))
@@ -119,18 +113,16 @@ fn describe(affected: &[(Service<'_>, Dropped<'_>)]) -> String {
     if affected.len() > 1 { format!("{first} and {} more", affected.len() - 1) } else { first }
 }
 
-fn service_ports(blocked: &[(Service<'_>, Dropped<'_>)]) -> Entry {
+fn service_ports(blocked: &[(&Service<'_>, (Stage, Dropped<'_>))]) -> Entry {
     let entry = Entry::new("firewall", "firewall", count(blocked), "no rule is known to block a service");
-    let Some((service, drop)) = blocked.first() else { return entry };
-    let meaning = format!("the firewall drops new connections to {} ({})", describe(blocked), drop.rule);
-    entry.problem(Severity::Error, &meaning, drop.open_command(service.protocol, service.vip))
+    let Some((_, (stage, drop))) = blocked.first() else { return entry };
+    let meaning = format!("the firewall drops {stage} {} ({})", describe(blocked), drop.rule);
+    entry.problem(Severity::Error, &meaning, opening_hint(drop))
 }
 
 /// Reports a firewall rule that drops clients' FIN and RST packets as INVALID.
-fn invalid_packets(rules: &Ruleset, untracked: &[Service<'_>]) -> Option<Entry> {
-    let drop = |service: &Service<'_>| {
-        rules.drops(&service.first_packet().state(ConnectionState::Invalid)).into_iter().next()
-    };
+fn invalid_packets(rules: &Ruleset, untracked: &[&Service<'_>], keep_conntrack: &str) -> Option<Entry> {
+    let drop = |service: &Service<'_>| rules.drops(&service.opening().closing()).into_iter().next();
     let affected: Vec<_> = untracked.iter().filter_map(|service| Some((*service, drop(service)?))).collect();
     let (service, drop) = affected.first()?;
     let meaning = format!(
@@ -140,14 +132,14 @@ fn invalid_packets(rules: &Ruleset, untracked: &[Service<'_>]) -> Option<Entry> 
     );
     let entry = Entry::new("invalid_packets", "invalid_packets", count(&affected), "");
     let fix = if !drop.is_firewalld {
-        exception(drop, &service.conditions().invalid())
-    } else if affected.iter().any(|(service, _)| service.is_nat()) {
-        keep_conntrack()
+        exception(drop, &conditions(service).unrecognized())
+    } else if affected.iter().any(|(service, _)| has_nat(service)) {
+        keep_conntrack.to_owned()
     } else {
         firewall_cmd(
             affected
                 .iter()
-                .map(|(service, _)| firewalld_notrack(service.vip.addr, &service.conditions().iptables)),
+                .map(|(service, _)| firewalld_notrack(service.vip.addr, &conditions(service).iptables)),
         )
     };
     Some(entry.problem(Severity::Warning, &meaning, fix))
@@ -155,10 +147,10 @@ fn invalid_packets(rules: &Ruleset, untracked: &[Service<'_>]) -> Option<Entry> 
 
 /// Reports a firewall rule that drops the ICMP messages of path MTU discovery, which IPVS must pass on to the real server.
 /// This is only advice, because the paths of all clients may carry full-sized packets.
-fn path_mtu(rules: &Ruleset, untracked: &[Service<'_>]) -> Option<Entry> {
+fn path_mtu(rules: &Ruleset, untracked: &[&Service<'_>], keep_conntrack: &str) -> Option<Entry> {
     let mut affected = Vec::new();
     for service in untracked {
-        let message = Inbound::too_big(service.vip.addr).state(ConnectionState::Invalid);
+        let message = Inbound::too_big(service.vip.addr).later(ConnectionState::Invalid);
         if let Some(drop) = rules.drops(&message).into_iter().next() {
             affected.push((*service, drop));
         }
@@ -173,8 +165,8 @@ fn path_mtu(rules: &Ruleset, untracked: &[Service<'_>]) -> Option<Entry> {
     );
     let fix = if !drop.is_firewalld {
         exception(drop, &Conditions::too_big(family))
-    } else if affected.iter().any(|(service, _)| service.is_nat()) {
-        keep_conntrack()
+    } else if affected.iter().any(|(service, _)| has_nat(service)) {
+        keep_conntrack.to_owned()
     } else {
         let changes = affected.iter().flat_map(|(service, _)| firewalld_too_big(rules, service));
         firewall_cmd(BTreeSet::from_iter(changes))
@@ -204,17 +196,17 @@ fn firewall_cmd(changes: impl IntoIterator<Item = String>) -> String {
 
 /// Reports a firewall rule that drops the replies of NAT real servers. Without `net.ipv4.vs.conntrack`, the client's
 /// SYN leaves no conntrack entry, so the reply is INVALID.
-fn nat_replies(rules: &Ruleset, interface: &NatInterface) -> Option<Entry> {
+fn nat_replies(rules: &Ruleset, interface: &NatInterface, keep_conntrack: &str) -> Option<Entry> {
     let reply = nat_reply(interface, ConnectionState::Invalid);
     let drop = rules.drops(&reply).into_iter().next()?;
-    let drops_only_invalid = rules.drops(&reply.state(ConnectionState::New)).is_empty();
+    let drops_only_invalid = rules.drops(&reply.later(ConnectionState::New)).is_empty();
     let why = if drops_only_invalid { ", which are INVALID without net.ipv4.vs.conntrack" } else { "" };
     let meaning = format!(
         "the firewall does not forward the replies of the NAT real servers on {}{why} ({})",
         interface.name, drop.rule
     );
     let fix = if drop.is_firewalld || drops_only_invalid {
-        keep_conntrack()
+        keep_conntrack.to_owned()
     } else {
         forward_replies(&drop, interface)
     };
@@ -240,9 +232,28 @@ fn nat_replies_after_failover(rules: &Ruleset, interface: &NatInterface) -> Opti
     Some(Entry::new("forward_firewall", "forward_firewall", 1, "").problem(Severity::Advice, &meaning, fix))
 }
 
+/// Reports a NAT rule that would give the replies of open connections another source after a failover. This is only advice
+/// too.
+fn translated_replies(rules: &Ruleset, with_nat: &[&Service<'_>]) -> Option<Entry> {
+    let (mut affected, mut commands) = (Vec::new(), Vec::new());
+    for &service in with_nat {
+        let translations = rules.translating_replies(service.protocol, service.vip);
+        commands.extend(translations.iter().map(|rule| reply_exemption(rule, service.protocol, service.vip)));
+        affected.extend(translations.into_iter().next().map(|translation| (service, translation)));
+    }
+    let (_, translation) = affected.first()?;
+    let meaning = format!(
+        "after a failover, a NAT rule may change the source of the replies of {}, so their connections hang ({})",
+        describe(&affected),
+        translation.rule
+    );
+    let entry = Entry::new("forward_firewall", "forward_firewall", count(&affected), "");
+    Some(entry.problem(Severity::Advice, &meaning, commands.join(" && ")))
+}
+
 fn nat_reply(interface: &NatInterface, state: ConnectionState) -> Inbound<'_> {
     const TCP: u8 = 6;
-    Inbound::new(interface.name.as_str(), interface.family, TCP).state(state).forwarded()
+    Inbound::new(interface.name.as_str(), interface.family, TCP).later(state).forwarded()
 }
 
 /// Returns the command that forwards the real servers' TCP packets, except those that open a connection.
@@ -258,9 +269,18 @@ fn exception(drop: &Dropped<'_>, Conditions { iptables, nft }: &Conditions) -> S
 
 #[cfg(test)]
 mod tests {
-    use lvs_core::ipvs::table::{self, Server};
+    use lvs_core::addr::Endpoint;
+    use lvs_core::ipvs::table::{self, Server, ServiceEntry};
 
     use super::*;
+
+    fn keep_conntrack() -> String {
+        firewall_rules::keep_conntrack(&Ruleset::default(), [])
+    }
+
+    fn host(nat: &[NatInterface], keeps_conntrack: bool) -> Host {
+        Host { nat_interfaces: nat.to_vec(), keeps_conntrack, ..Host::default() }
+    }
 
     /// Returns the problems of a NAT service on port 80 under these iptables rules.
     fn problems(rules: &str, keeps_conntrack: bool) -> Vec<&'static str> {
@@ -273,7 +293,7 @@ mod tests {
         );
         let nat =
             NatInterface { family: Family::Inet, name: "eth1".to_owned(), forwards: true, has_vmac: false };
-        let entries = check(&table, Some(&rules), &[nat], keeps_conntrack);
+        let entries = check(&table, Some(&rules), &host(&[nat], keeps_conntrack));
         entries
             .iter()
             .filter(|entry| !matches!(entry.setting.severity, Severity::Ok | Severity::Advice))
@@ -304,20 +324,13 @@ mod tests {
                 has_vmac: false,
             };
             let nat = Vec::from_iter((forward == Forward::Masq).then_some(nat));
-            check(&table, Some(&rules), &nat, false)
+            check(&table, Some(&rules), &host(&nat, false))
                 .into_iter()
                 .filter_map(|entry| entry.setting.fix)
                 .collect::<Vec<_>>()
         };
-        let command =
-            |options: &str| [format!("firewall-cmd --permanent {options} && firewall-cmd --reload")];
-        assert_eq!(fixes(Forward::Route, 80, ""), command("--add-port=80/tcp"));
-        assert_eq!(
-            fixes(Forward::Route, 0, ""),
-            command(
-                "--add-rich-rule='rule family=ipv4 destination address=10.0.0.1 protocol value=tcp accept'"
-            )
-        );
+        let closed = fixes(Forward::Route, 80, "");
+        assert!(closed[0].starts_with("lvs-doctor firewall firewalld DIRECTOR..."), "{closed:?}");
         let notrack = |conditions| {
             let rule =
                 format!("--direct --add-rule ipv4 raw PREROUTING 0 -d 10.0.0.1 {conditions} -j CT --notrack");
@@ -338,7 +351,11 @@ mod tests {
             NatInterface { family: Family::Inet, name: "eth1".to_owned(), forwards: true, has_vmac: false };
         let fix = |matches: &str| {
             let saved = format!("*filter\n:FORWARD ACCEPT [0:0]\n-A FORWARD {matches} -j DROP\nCOMMIT\n");
-            nat_replies(&Ruleset::from_saved("ip", &saved), &nat).unwrap().setting.fix.unwrap()
+            nat_replies(&Ruleset::from_saved("ip", &saved), &nat, &keep_conntrack())
+                .unwrap()
+                .setting
+                .fix
+                .unwrap()
         };
         assert_eq!(fix("-m conntrack --ctstate INVALID"), keep_conntrack());
         assert!(fix("-i eth1").ends_with("-i eth1 -p tcp ! --tcp-flags SYN,ACK SYN -j ACCEPT"));
@@ -352,7 +369,8 @@ mod tests {
             let saved = format!(
                 "*filter\n:FORWARD DROP [0:0]\n-A FORWARD -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT\n{exception}\n"
             );
-            let entries = check(&Table::default(), Some(&Ruleset::from_saved("ip", &saved)), &nat, true);
+            let entries =
+                check(&Table::default(), Some(&Ruleset::from_saved("ip", &saved)), &host(&nat, true));
             entries.into_iter().map(|entry| entry.setting).find(|setting| setting.name == "forward_firewall")
         };
         let setting = advice("").unwrap();
@@ -368,6 +386,10 @@ mod tests {
             ("-A INPUT -p tcp --dport 80 -j ACCEPT\n-A INPUT -j REJECT", &[]),
             ("-A INPUT -s 10.9.0.0/16 -j ACCEPT\n-A INPUT -j REJECT", &[]),
             (INVALID, &["invalid_packets"]),
+            ("-A INPUT -p tcp ! --tcp-flags FIN,SYN,RST,ACK SYN -m state --state NEW -j DROP", &["firewall"]),
+            ("-A OUTPUT -m state --state NEW,ESTABLISHED -j ACCEPT\n-A OUTPUT -j DROP", &["firewall"]),
+            ("-A OUTPUT -d 10.1.0.0/24 -j ACCEPT\n-A OUTPUT -j DROP", &[]),
+            ("-A INPUT ! -i lo -p tcp --dport 80 -j DROP", &[]),
             (
                 "-A INPUT -p tcp -m state --state NEW --dport 80 -j ACCEPT\n-A INPUT -j DROP",
                 &["invalid_packets"],

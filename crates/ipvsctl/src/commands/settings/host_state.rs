@@ -5,7 +5,7 @@ use std::io::{Error, Result};
 use std::net::IpAddr;
 use std::path::Path;
 
-use lvs_core::addr::Family;
+use lvs_core::addr::{Family, Prefix};
 use lvs_core::ipvs::table::{Forward, Table};
 use lvs_core::sys::file;
 use lvs_core::sys::rtnl::{RouteKind, Rtnl};
@@ -34,6 +34,7 @@ pub(super) struct Host {
     pub conntrack: Option<(i32, i32)>,
     /// True if `net.ipv4.vs.conntrack` is on, so that IPVS keeps the conntrack entries of its connections.
     pub keeps_conntrack: bool,
+    pub addresses: Vec<IpAddr>,
     pub neighbours: Vec<Neighbours>,
     pub nat_interfaces: Vec<NatInterface>,
 }
@@ -68,6 +69,8 @@ pub(super) fn host(snapshot: &Snapshot, table: &Table) -> Result<Host> {
     let bits = file::read_to_string(module.join("parameters/conn_tab_bits")).ok();
     let bits = bits.and_then(|text| text.trim().parse().ok());
     let conntrack = |name| read(&Key::path(&format!("net/netfilter/nf_conntrack_{name}")));
+    let addresses: Vec<_> =
+        rtnl.addresses().map_err(Error::other)?.into_iter().map(|own| own.prefix).collect();
     Ok(Host {
         connections: connections(snapshot),
         table_bits: bits.unwrap_or_else(|| saturate(snapshot.info.connection_table_size.max(1).ilog2())),
@@ -77,7 +80,8 @@ pub(super) fn host(snapshot: &Snapshot, table: &Table) -> Result<Host> {
         schedule_icmp: IpvsSysctl::ScheduleIcmp.value(),
         conntrack: conntrack("count").zip(conntrack("max")),
         keeps_conntrack: IpvsSysctl::Conntrack.is_on(),
-        neighbours: neighbours(&mut rtnl, table)?,
+        addresses: addresses.iter().map(|own| own.addr).collect(),
+        neighbours: neighbours(&mut rtnl, table, &addresses)?,
         nat_interfaces: nat_interfaces(&mut rtnl, table)?,
     })
 }
@@ -106,15 +110,9 @@ fn server_addresses(table: &Table, include: impl Fn(Forward) -> bool) -> BTreeSe
     servers.filter(|(_, server)| include(server.forward)).map(|(endpoint, _)| endpoint.addr).collect()
 }
 
-fn neighbours(rtnl: &mut Rtnl, table: &Table) -> Result<Vec<Neighbours>> {
+fn neighbours(rtnl: &mut Rtnl, table: &Table, addresses: &[Prefix]) -> Result<Vec<Neighbours>> {
     let servers = server_addresses(table, |_| true);
-    let networks: Vec<_> = rtnl
-        .addresses()
-        .map_err(Error::other)?
-        .into_iter()
-        .map(|own| own.prefix)
-        .filter(|own| !own.is_host())
-        .collect();
+    let networks: Vec<_> = addresses.iter().filter(|own| !own.is_host()).collect();
     let mut tables = Vec::new();
     for family in servers.iter().map(|addr| Family::of(*addr)).collect::<BTreeSet<_>>() {
         let Some(usage) = rtnl.neighbour_table(family).map_err(Error::other)? else { continue };

@@ -1,18 +1,14 @@
-//! Predicts the effect of a new rule that opens a port: whether it would bypass an allow list, and whether it would suffice.
+//! Finds the rules that open a service to some clients only, and that a new rule for its port would bypass.
 
-use super::placement::Position;
 use super::rule::Match;
 use super::verdict::MAX_JUMP_DEPTH;
-use super::{Action, Chain, Field, Inbound, Rule, Ruleset, port_sets};
+use super::{Action, Chain, Field, Inbound, Rule, Ruleset};
 
-/// The test for the first packet of a TCP connection, as iptables and the versions of nft list it.
-const SYN_TESTS: [&str; 5] = [
-    "--tcp-flags FIN,SYN,RST,ACK SYN",
-    "flags 0x2 / 0x1,0x2,0x4,0x10",
-    "flags & (0x1 | 0x2 | 0x4 | 0x10) == 0x2",
-    "flags & (0x1|0x2|0x4|0x10) == 0x2",
-    "flags 0x2 ",
-];
+/// What nft lists for a condition of iptables that it cannot translate.
+const UNTRANSLATED: &str = "xt match";
+/// Parts of the conditions that are not parsed, but may select a service: concatenations, ranges and ipsets.
+const DESTINATION_TESTS: [&str; 9] =
+    ["dport", "daddr .", ". ip daddr", ". ip6 daddr", "--ports", "--dst-range", " dst", ",dst", UNTRANSLATED];
 
 /// A rule that opens a port or an address to some clients.
 #[derive(Clone, Debug)]
@@ -23,18 +19,24 @@ pub struct AllowList {
     pub bypassed_by: Option<String>,
 }
 
+impl AllowList {
+    /// Returns true if the listing hides a condition of the rule, so that it may concern any service.
+    pub fn is_unreadable(&self) -> bool {
+        self.rule.contains(UNTRANSLATED)
+    }
+}
+
 /// Returns a rule that opens the packet's port or address to some clients. One that is not bypassed takes precedence.
 ///
 /// It does not count if another rule opens the port on all addresses, because the administrator has then opened the service.
 pub fn allow_list(rules: &Ruleset, packet: &Inbound<'_>) -> Option<AllowList> {
-    let rules = rules.with_parsed_rules(|chain| rules_for_syn(rules, chain, &chain.rules, packet));
     let mut bypassed = None;
     for base in rules.chains() {
         if base.hook.as_deref() != Some("input") || !packet.is_seen_by(base) {
             continue;
         }
 
-        let mut search = Search { rules: &rules, packet, for_some: None, for_all: None };
+        let mut search = Search { rules, packet, for_some: None, for_all: None };
         search.visit(base, Route { is_certain: true, ..Route::default() });
         let Some(for_some) = search.for_some else { continue };
         let rule = format!("{} {}: {}", base.family, base.table, for_some.text);
@@ -47,41 +49,6 @@ pub fn allow_list(rules: &Ruleset, packet: &Inbound<'_>) -> Option<AllowList> {
         }
     }
     bypassed
-}
-
-/// Returns the rule that drops the packet of a client that no rule names, although it is accepted at each of `places`.
-pub fn remaining_drop(rules: &Ruleset, places: &[Position<'_>], packet: &Inbound<'_>) -> Option<String> {
-    let opened = rules.with_parsed_rules(|chain| {
-        let place = places.iter().find(|place| place.chain == chain);
-        let lines = &chain.rules[..place.map_or(chain.rules.len(), |at| at.index)];
-        let mut kept = rules_for_syn(rules, chain, lines, packet);
-        // A client that returns from a chain goes on to the new rule.
-        kept.retain(|rule| packet.matches(rule) == Some(true) || rule.action == Action::Return);
-        if place.is_some() {
-            kept.push(Rule { matches: Vec::new(), action: Action::Accept, text: String::new() });
-        }
-        kept
-    });
-    opened.drops(packet).into_iter().next().map(|drop| drop.rule)
-}
-
-/// Parses some lines of a chain for the first packet of a connection: without their tests for a SYN, and with their sets of ports.
-fn rules_for_syn(all: &Ruleset, chain: &Chain, lines: &[String], packet: &Inbound<'_>) -> Vec<Rule> {
-    let mut rules = Vec::new();
-    for line in lines {
-        let mut text = port_sets::expand(&all.port_sets, chain, line);
-        if packet.port.is_some_and(|port| port_sets::concatenation_lacks_port(&text, port)) {
-            continue;
-        }
-
-        if let Some(test) =
-            SYN_TESTS.iter().find(|test| line.contains(*test) && !line.contains("! --tcp-flags"))
-        {
-            text = text.replace(test, "");
-        }
-        rules.extend(chain.parse(&text).into_iter().map(|rule| Rule { text: line.clone(), ..rule }));
-    }
-    rules
 }
 
 /// What the rules that lead to an action require of a packet.
@@ -97,8 +64,8 @@ struct Route {
 impl Route {
     /// Adds the conditions of a rule. Returns `None` if no client's packet meets them.
     fn through(mut self, rule: &Rule, packet: &Inbound<'_>) -> Option<Self> {
-        // The port may be part of a concatenation, which is not parsed.
-        self.names_service |= rule.tests(Field::Destination) || rule.text.contains("dport");
+        self.names_service |=
+            rule.tests(Field::Destination) || rule.tests(Field::Port) || rule.has_unknown(&DESTINATION_TESTS);
         for condition in &rule.matches {
             match (condition, packet.meets(condition)) {
                 (_, Some(true)) => continue,

@@ -1,11 +1,11 @@
 //! Parses a rule in the syntax of `iptables-save` and `arptables-save`.
 
 use super::rule::{Action, Match, Rule};
-use super::values::{Field, first_port};
+use super::values::{Field, first_port, tcp_flags};
 use crate::text::integer::decimal_or_hex;
 
 /// The extensions that match every packet unless they have options.
-const PLAIN_EXTENSIONS: [&str; 11] = [
+const PLAIN_EXTENSIONS: [&str; 12] = [
     "tcp",
     "udp",
     "sctp",
@@ -17,6 +17,7 @@ const PLAIN_EXTENSIONS: [&str; 11] = [
     "addrtype",
     "pkttype",
     "comment",
+    "set",
 ];
 
 /// Returns `None` for a rule that only counts or logs.
@@ -49,6 +50,14 @@ pub(super) fn parse(text: &str) -> Option<Rule> {
             "--set-xmark" | "--set-mark" if target_name == "MARK" => action = mark(words.next()?),
             "--restore-mark" => action = Some(Action::ComputedMark),
             "--notrack" => action = Some(Action::Notrack),
+            "--tcp-flags" => matches.push(match tcp_flags(words.next()?).zip(tcp_flags(words.next()?)) {
+                Some((mask, value)) => Match::TcpFlags { mask, value, is_negated },
+                None => Match::Unknown,
+            }),
+            "--match-set" => matches.push(match words.nth(1)? {
+                "src" => Match::parse(Field::Source, is_negated, "@set"),
+                _ => Match::Unknown,
+            }),
             _ => match field(option) {
                 Some(field) => matches.push(Match::parse(field, is_negated, words.next()?)),
                 None if target_name.is_empty() || is_negated => matches.push(Match::Unknown),
@@ -69,6 +78,7 @@ fn field(option: &str) -> Option<Field> {
         "-d" => Field::Destination,
         "--mac-source" => Field::SourceMac,
         "--dport" | "--dports" => Field::Port,
+        "--sport" | "--sports" => Field::SourcePort,
         "--ctstate" | "--state" => Field::State,
         "--dst-type" => Field::AddressType,
         "--icmp-type" => Field::IcmpType,

@@ -2,8 +2,11 @@
 
 use super::iptables;
 use super::rule::{Action, Match, Rule};
-use super::values::{Field, first_port, is_protocol};
+use super::values::{Field, first_port, is_protocol, tcp_flags};
 use crate::text::integer::decimal_or_hex;
+
+/// The characters with which the tokens of a test for TCP flags begin.
+const FLAGS_SYNTAX: [char; 7] = ['0', '(', '&', '|', '/', '!', '='];
 
 /// Returns one rule for each action in `text`.
 pub(super) fn parse(text: &str) -> Vec<Rule> {
@@ -68,6 +71,7 @@ fn selector(tokens: &[&str]) -> Option<(Field, usize)> {
         ["saddr", ..] => (Field::Source, 1),
         ["daddr", ..] => (Field::Destination, 1),
         ["dport", ..] => (Field::Port, 1),
+        ["sport", ..] => (Field::SourcePort, 1),
         ["ct", "state", ..] => (Field::State, 2),
         ["pkttype", ..] => (Field::PacketType, 1),
         ["fib", "daddr", "type", ..] => (Field::AddressType, 3),
@@ -85,6 +89,22 @@ fn mark(tokens: &[&str]) -> Option<Action> {
         other => (decimal_or_hex(other.first()?)?, u32::MAX),
     };
     Some(Action::Mark { value, mask: mask | value })
+}
+
+/// Parses what follows `tcp flags`, without its spaces. The versions of nft list the same test in different forms.
+fn flags_condition(text: &str) -> Option<Match> {
+    let (left, is_negated, right) = match (text.split_once("!="), text.split_once("==")) {
+        (Some((left, right)), _) => (left, true, right),
+        (_, Some((left, right))) => (left, false, right),
+        _ if text.contains('/') => ("", false, text),
+        // A plain list selects the packets with any of its flags, and `!` those with none.
+        _ => {
+            let mask = tcp_flags(text.trim_start_matches('!'))?;
+            return Some(Match::TcpFlags { mask, value: 0, is_negated: !text.starts_with('!') });
+        }
+    };
+    let (value, mask) = right.split_once('/').unwrap_or((right, left.strip_prefix('&').unwrap_or("0xff")));
+    Some(Match::TcpFlags { mask: tcp_flags(mask)?, value: tcp_flags(value)?, is_negated })
 }
 
 struct Parser<'a> {
@@ -135,6 +155,11 @@ impl Parser<'_> {
                 let field = if header == "icmp" { Field::IcmpType } else { Field::Icmpv6Type };
                 self.matches.push(Match::parse(Field::Protocol, false, header));
                 return 2 + self.comparison(field, &tokens[2..]);
+            }
+            ["tcp", "flags", ref rest @ ..] if !self.is_opaque => {
+                let length = rest.iter().take_while(|token| token.starts_with(FLAGS_SYNTAX)).count();
+                self.matches.push(Match::parse(Field::Protocol, false, "tcp"));
+                (flags_condition(&rest[..length].concat()).unwrap_or(Match::Unknown), 2 + length)
             }
             // A header field, such as `tcp dport`, implies its protocol.
             [header @ ("ip" | "ip6"), ..] => (Match::parse(Field::Family, false, header), 1),

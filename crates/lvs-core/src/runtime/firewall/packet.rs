@@ -2,13 +2,16 @@
 
 use std::net::IpAddr;
 
+use pnet::packet::tcp::TcpFlags;
+
 use super::Chain;
 use super::rule::{Match, Rule, all};
 use super::values::{Field, Value};
-use crate::addr::Family;
+use crate::addr::{Endpoint, Family};
 use crate::ipvs::table::Protocol;
 
 const ICMP: u8 = 1;
+const TCP: u8 = 6;
 const ICMPV6: u8 = 58;
 const DESTINATION_UNREACHABLE: u8 = 3;
 const PACKET_TOO_BIG: u8 = 2;
@@ -24,7 +27,7 @@ pub(super) enum Path {
 /// The state that connection tracking assigns to a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConnectionState {
-    /// The first packet of a connection. Every VRRP advertisement is one, because none is answered.
+    /// A packet of a connection that is not tracked yet. Every VRRP advertisement is one, because none is answered.
     New,
     /// A packet that fits no tracked connection.
     Invalid,
@@ -39,11 +42,15 @@ pub struct Inbound<'a> {
     pub(super) protocol: u8,
     pub(super) destination: Option<IpAddr>,
     pub(super) port: Option<u16>,
+    pub(super) source_port: Option<u16>,
+    pub(super) tcp_flags: Option<u8>,
     pub(super) icmp_type: Option<u8>,
     pub(super) state: ConnectionState,
     /// Whether a NOTRACK rule overrides `state`, or `None` if that is unknown.
     pub(super) is_untracked: Option<bool>,
     pub(super) source: Option<IpAddr>,
+    /// True if the source is none of those that the rules list.
+    pub(super) is_stranger: bool,
     pub(super) path: Path,
 }
 
@@ -58,12 +65,22 @@ impl<'a> Inbound<'a> {
             protocol,
             destination: None,
             port: None,
+            source_port: None,
+            tcp_flags: (protocol == TCP).then_some(TcpFlags::SYN),
             icmp_type: None,
             state: ConnectionState::New,
             is_untracked: Some(false),
             source: None,
+            is_stranger: false,
             path: Path::Received,
         }
+    }
+
+    /// Describes the first packet of a client of a service. Port 0 stands for any port.
+    pub fn opening(interface: Option<&'a str>, protocol: Protocol, to: Endpoint) -> Self {
+        let number = u8::try_from(protocol.number()).unwrap_or_default();
+        let packet = Self::new(interface, Family::of(to.addr), number).to(to.addr);
+        Self { port: (to.port != 0).then_some(to.port), ..packet }
     }
 
     /// Describes the ICMP "fragmentation needed" or ICMPv6 "packet too big" message that a router sends to `destination`.
@@ -88,10 +105,22 @@ impl<'a> Inbound<'a> {
         Self { port: Some(port), ..self }
     }
 
-    /// Sets the connection tracking state.
+    /// Describes a packet that opens no connection, and has this state of connection tracking. With TCP, it is an ACK.
     #[must_use]
-    pub fn state(self, state: ConnectionState) -> Self {
-        Self { state, ..self }
+    pub fn later(self, state: ConnectionState) -> Self {
+        Self { state, tcp_flags: self.tcp_flags.and(Some(TcpFlags::ACK)), ..self }
+    }
+
+    /// Describes the FIN of a TCP connection that is not tracked.
+    #[must_use]
+    pub fn closing(self) -> Self {
+        Self { state: ConnectionState::Invalid, tcp_flags: Some(TcpFlags::FIN | TcpFlags::ACK), ..self }
+    }
+
+    /// Describes a packet from a source that is on none of the administrator's lists, whether they allow or deny.
+    #[must_use]
+    pub fn of_stranger(self) -> Self {
+        Self { is_stranger: true, ..self }
     }
 
     /// Describes a packet that this host routes to another one, so that the forward chains apply instead of the input chains.
@@ -118,7 +147,15 @@ impl<'a> Inbound<'a> {
     }
 
     pub(super) fn meets(&self, condition: &Match) -> Option<bool> {
-        condition.test(|field, value| self.has(field, value))
+        match condition {
+            Match::TcpFlags { mask, value, is_negated } => {
+                Some((self.tcp_flags? & mask == *value) != *is_negated)
+            }
+            Match::OneOf(Field::Source | Field::SourceMac, values) if self.is_stranger => {
+                Some(values.iter().any(|value| matches!(value, Value::Network(network) if network.len == 0)))
+            }
+            _ => condition.test(|field, value| self.has(field, value)),
+        }
     }
 
     /// Returns true if the chain's table handles the packet's family.
@@ -140,6 +177,7 @@ impl<'a> Inbound<'a> {
                 Some(false)
             }
             Field::Port => value.includes_number(self.port?),
+            Field::SourcePort => value.includes_number(self.source_port?),
             Field::IcmpType | Field::Icmpv6Type => value.includes_number(self.icmp_type?.into()),
             Field::State => self.has_state(value),
             Field::PacketType => value.includes_number(if self.is_multicast() { 2 } else { 0 }),

@@ -1,6 +1,7 @@
 //! The named sets and maps of nftables that contain ports, and the rules that use them.
 
 use super::Chain;
+use super::rule::Match;
 use super::values::{Field, Value};
 
 /// A named set or map whose keys contain a port.
@@ -39,29 +40,32 @@ pub(super) fn parse(listing: &str) -> Vec<PortSet> {
     sets
 }
 
-/// Returns a rule of `chain` in which the elements replace the name of each set.
+/// Returns a rule of `chain` in which the elements replace the name of each set that it looks up.
 pub(super) fn expand(sets: &[PortSet], chain: &Chain, rule: &str) -> String {
-    let mut words = Vec::new();
+    let (mut words, mut previous) = (Vec::new(), "");
     for word in rule.split(' ') {
         let is_meant =
             |set: &&PortSet| set.name == word && set.family == chain.family && set.table == chain.table;
         words.push(match sets.iter().find(is_meant) {
-            Some(set) => format!("{{{}}}", set.elements),
-            None => word.to_owned(),
+            Some(set) if !["add", "update", "delete"].contains(&previous) => format!("{{{}}}", set.elements),
+            _ => word.to_owned(),
         });
+        previous = word;
     }
     words.join(" ")
 }
 
-/// Returns true if a rule selects packets by a concatenation with the destination port, and no element has this port.
-pub(super) fn concatenation_lacks_port(rule: &str, port: u16) -> bool {
+/// If a rule selects packets by a concatenation with the destination port, returns a condition that all of them meet.
+pub(super) fn concatenated_ports(rule: &str) -> Option<Match> {
     let has_concatenation =
         ["dport . ", ". tcp dport", ". udp dport", ". th dport"].iter().any(|text| rule.contains(text));
     if !has_concatenation || rule.contains("!=") {
-        return false;
+        return None;
     }
 
     let words: Vec<_> = rule.split([' ', ',', '{', '}']).collect();
-    let is_port = |word: &&str| Value::parse(Field::Port, word).includes_number(port) == Some(true);
-    !words.windows(2).any(|pair| pair.contains(&".") && pair.iter().any(is_port))
+    let parts = words.windows(2).filter(|pair| pair.contains(&".")).flatten();
+    let ports: Vec<_> =
+        parts.map(|word| Value::parse(Field::Port, word)).filter(|port| *port != Value::Unknown).collect();
+    (!ports.is_empty() || rule.contains("{}")).then_some(Match::OneOf(Field::Port, ports))
 }

@@ -19,6 +19,7 @@ const CONDITIONS: &[(&str, &str, Option<bool>)] = &[
     ("-p tcp -m tcp ~--dport 8080", "tcp dport ~8080", Some(false)),
     ("-m conntrack ~--ctstate NEW,RELATED", "ct state ~0x4,0x8", Some(true)),
     ("-m addrtype ~--dst-type LOCAL", "fib daddr type ~2", Some(true)),
+    ("-p tcp -m tcp ~--tcp-flags SYN,ACK SYN", "tcp flags ~0x2 / 0x2,0x10", Some(true)),
     ("-m set ~--match-set vips dst", "ip daddr ~@vips", None),
     ("-m mark ~--mark 0x50", "meta mark ~0x00000050", None),
 ];

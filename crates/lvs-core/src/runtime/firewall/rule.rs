@@ -51,6 +51,12 @@ impl Action {
 pub(super) enum Match {
     OneOf(Field, Vec<Value>),
     NoneOf(Field, Vec<Value>),
+    /// Of the TCP flags in `mask`, exactly those in `value` are set.
+    TcpFlags {
+        mask: u8,
+        value: u8,
+        is_negated: bool,
+    },
     Unknown,
 }
 
@@ -64,7 +70,7 @@ impl Match {
     pub(super) fn field(&self) -> Option<Field> {
         match self {
             Self::OneOf(field, _) | Self::NoneOf(field, _) => Some(*field),
-            Self::Unknown => None,
+            Self::TcpFlags { .. } | Self::Unknown => None,
         }
     }
 
@@ -108,6 +114,11 @@ impl Rule {
     /// Returns true if the rule's only condition is that `field` has certain values.
     pub fn tests_only(&self, field: Field) -> bool {
         matches!(self.matches[..], [Match::OneOf(tested, _)] if tested == field)
+    }
+
+    /// Returns true if the rule has a condition that is not understood, and contains one of these texts.
+    pub(super) fn has_unknown(&self, texts: &[&str]) -> bool {
+        self.matches.contains(&Match::Unknown) && texts.iter().any(|text| self.text.contains(text))
     }
 
     /// Returns whether an address meets the conditions on `field`.

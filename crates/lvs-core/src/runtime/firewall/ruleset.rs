@@ -62,9 +62,14 @@ impl Chain {
         }
     }
 
-    fn push(&mut self, rule: &str) {
+    fn push(&mut self, rule: &str, sets: &[PortSet]) {
         self.rules.push(rule.to_owned());
-        self.parsed.extend(self.parse(rule));
+        let expanded = port_sets::expand(sets, self, rule);
+        let ports = port_sets::concatenated_ports(&expanded);
+        for mut parsed in self.parse(&expanded) {
+            parsed.matches.extend(ports.clone());
+            self.parsed.push(Rule { text: rule.to_owned(), ..parsed });
+        }
     }
 
     /// Returns one rule for each action of a line in this chain's syntax.
@@ -91,7 +96,6 @@ impl Chain {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ruleset {
     chains: Vec<Chain>,
-    pub(super) port_sets: Vec<PortSet>,
 }
 
 impl Ruleset {
@@ -110,7 +114,7 @@ impl Ruleset {
 
     /// Parses the output of `nft list ruleset`.
     pub fn from_nft(text: &str) -> Self {
-        let mut chains: Vec<Chain> = Vec::new();
+        let (mut chains, sets) = (Vec::<Chain>::new(), port_sets::parse(text));
         let (mut family, mut table) = ("", "");
         let (mut depth, mut in_chain, mut is_dormant) = (0_usize, false, false);
         for line in text.lines().map(str::trim) {
@@ -132,7 +136,7 @@ impl Ruleset {
                     chain.is_raw =
                         priority == "raw" || priority.parse().is_ok_and(|n: i32| n < CONNTRACK_PRIORITY);
                 }
-                (2, [first, ..], Some(chain)) if *first != "}" => chain.push(line),
+                (2, [first, ..], Some(chain)) if *first != "}" => chain.push(line, &sets),
                 _ => {}
             }
             // Comments and log prefixes may contain braces.
@@ -140,7 +144,7 @@ impl Ruleset {
                 |brace| line.split('"').step_by(2).map(|part| part.matches(brace).count()).sum::<usize>();
             depth = (depth + count('{')).saturating_sub(count('}'));
         }
-        Self { chains, port_sets: port_sets::parse(text) }
+        Self { chains }
     }
 
     /// Parses the output of `iptables-save` or one of its relatives. `family` is `ip`, `ip6` or `arp`.
@@ -166,10 +170,10 @@ impl Ruleset {
             });
             match policy {
                 Some(policy) => chain.drops_by_default = policy == "DROP",
-                None => chain.push(line),
+                None => chain.push(line, &[]),
             }
         }
-        Self { chains: chains.into_values().collect(), port_sets: Vec::new() }
+        Self { chains: chains.into_values().collect() }
     }
 
     /// Returns the parsed rules of all chains.
@@ -180,12 +184,6 @@ impl Ruleset {
     /// Returns the chain that a rule of `caller` means by `name`.
     pub(super) fn called_chain(&self, caller: &Chain, name: &str) -> Option<&Chain> {
         self.chains.iter().find(|chain| chain.name == name && chain.shares_table(caller))
-    }
-
-    /// Returns a copy in which each chain is evaluated with other rules.
-    pub(super) fn with_parsed_rules(&self, rules_of: impl Fn(&Chain) -> Vec<Rule>) -> Self {
-        let chains = self.chains.iter().map(|chain| Chain { parsed: rules_of(chain), ..chain.clone() });
-        Self { chains: chains.collect(), port_sets: Vec::new() }
     }
 
     /// Returns all chains.

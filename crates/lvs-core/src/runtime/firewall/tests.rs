@@ -198,7 +198,7 @@ fn each_dropping_chain_is_reported_with_its_own_fix() {
         chain("f2b", "input", "accept") + &chain("a", "prerouting", "drop") + &chain("b", "input", "drop");
     let rules = Ruleset::from_nft(&text);
     let fixes: Vec<_> =
-        rules.drops(&packet(true).into()).iter().map(|drop| drop.chain.accept_command(112, None)).collect();
+        rules.drops(&packet(true).into()).iter().map(|drop| drop.chain.accept_command(112)).collect();
     assert_eq!(
         fixes,
         [
@@ -231,7 +231,7 @@ fn ports_and_connection_states_are_matched() {
     }
     let invalid = input_chain("accept", "ct state 0x1 drop");
     assert_eq!(invalid.drops(&web), []);
-    assert_eq!(invalid.drops(&web.state(ConnectionState::Invalid)).len(), 1);
+    assert_eq!(invalid.drops(&web.later(ConnectionState::Invalid)).len(), 1);
     let saved = "*filter\n:INPUT ACCEPT [0:0]\n-A INPUT -p tcp -m multiport --dports 70:90,443 -j REJECT\n";
     assert_eq!(Ruleset::from_saved("ip", saved).drops(&web).len(), 1);
 }
@@ -330,17 +330,64 @@ const ENABLED_UFW: &str =
     ":ufw-user-input -\n-A INPUT -j ufw-before-input\n-A ufw-before-input -j ufw-user-input";
 
 #[test]
-fn opening_a_service_leaves_other_ports_and_denied_clients_out() {
-    let disabled_ufw = ":ufw-before-input -\n-A INPUT -j ufw-before-input";
-    for (line, port, expected) in [
-        (ENABLED_UFW, 80, "ufw allow 80/tcp"),
-        (ENABLED_UFW, 0, "ufw allow proto tcp to 10.0.0.1"),
-        (disabled_ufw, 80, "iptables -I INPUT -p 6 --dport 80 -j ACCEPT"),
-        (disabled_ufw, 0, "iptables -I INPUT -d 10.0.0.1 -p 6 -j ACCEPT"),
+fn opening_a_port_leaves_denied_clients_out() {
+    let denial = "-A INPUT -s 10.0.0.9 -j DROP";
+    for (lines, expected) in [
+        (ENABLED_UFW.to_owned(), "ufw allow 80/tcp"),
+        (":ufw-before-input -\n-A INPUT -j ufw-before-input".to_owned(), "iptables -I INPUT 2"),
+        (format!("{denial}\n-A INPUT -j REJECT"), "iptables -I INPUT 2"),
+        (
+            format!("{denial}\n-A INPUT -p tcp --dport 80 -j DROP\n-A INPUT -p udp -j ACCEPT"),
+            "iptables -I INPUT 2",
+        ),
+        ("-A INPUT -s 10.0.0.9 -j DENY\n-A INPUT -j DENY\n-A DENY -j DROP".to_owned(), "iptables -I INPUT 2"),
     ] {
-        let rules = Ruleset::from_saved("ip", &format!("*filter\n:INPUT DROP\n{line}\n"));
-        let drops = rules.drops(&Inbound::new(None, Family::Inet, 6));
-        assert_eq!(drops[0].open_command(Protocol::Tcp, Endpoint::new([10, 0, 0, 1], port)), expected);
+        let rules = Ruleset::from_saved("ip", &format!("*filter\n:INPUT DROP\n{lines}\n"));
+        let command = rules.drops(&Inbound::new(None, Family::Inet, 6).port(80))[0].open_command(
+            &rules,
+            Protocol::Tcp,
+            80,
+        );
+        assert!(command.starts_with(expected), "{lines}: {command}");
+    }
+}
+
+#[test]
+fn tests_of_tcp_flags_tell_a_syn_from_later_packets() {
+    let syn = Inbound::new("eth0", Family::Inet, 6);
+    for (test, expected) in [
+        ("0x2 / 0x1,0x2,0x4,0x10", [true, false]),
+        ("!= 0x2 / 0x2,0x10", [false, true]),
+        ("& (0x1 | 0x2 | 0x4 | 0x10) == 0x2", [true, false]),
+        ("& (0x1|0x2|0x4|0x10) != 0x2", [false, true]),
+        ("0x2,0x10", [true, true]),
+        ("! 0x1,0x2", [false, true]),
+        ("== 0x2", [true, false]),
+        ("{ 0x2, 0x10 }", [false, false]),
+    ] {
+        let rules = input_chain("accept", &format!("tcp flags {test} drop"));
+        let dropped = [syn, syn.later(ConnectionState::New)].map(|packet| !rules.drops(&packet).is_empty());
+        assert_eq!(dropped, expected, "{test}");
+    }
+}
+
+#[test]
+fn service_that_only_this_host_may_use_has_no_obstacle() {
+    let vip = Endpoint::new([10, 0, 0, 1], 80);
+    let service = Service {
+        interface: None,
+        protocol: Protocol::Tcp,
+        vip,
+        servers: Vec::new(),
+        keeps_conntrack: false,
+    };
+    for (rule, has_obstacle) in [
+        ("iifname \"lo\" tcp dport 80 accept", false),
+        ("iifname != \"lo\" tcp dport 80 drop\naccept", false),
+        ("iifname \"lo\" accept", true),
+        ("iifname \"lo\" tcp dport 81 accept", true),
+    ] {
+        assert_eq!(service.obstacle(&input_chain("drop", rule)).is_some(), has_obstacle, "{rule}");
     }
 }
 
@@ -357,7 +404,11 @@ fn ufw_allow_is_advised_only_if_no_earlier_rule_drops_the_packet() {
     ] {
         let rules = Ruleset::from_saved("ip", &format!("*filter\n:INPUT DROP\n{ENABLED_UFW}\n{rule}\n"));
         let drops = rules.drops(&Inbound::new(Some("eth0"), Family::Inet, 6).to(vip.addr).port(vip.port));
-        assert_eq!(drops[0].open_command(Protocol::Tcp, vip).starts_with("ufw allow"), is_advised, "{rule}");
+        assert_eq!(
+            drops[0].open_command(&rules, Protocol::Tcp, vip.port).starts_with("ufw allow"),
+            is_advised,
+            "{rule}"
+        );
     }
 }
 
@@ -368,9 +419,6 @@ fn fix_names_the_legacy_backend_only_if_its_program_has_listed_the_rules() {
 
     for (marker, program) in [("", "iptables"), (listing::LEGACY_MARKER, "iptables-legacy")] {
         let rules = Ruleset::from_saved("ip", &format!("{marker}{saved}"));
-        assert_eq!(
-            rules.chains()[0].accept_command(112, None),
-            format!("{program} -I INPUT -p 112 -j ACCEPT")
-        );
+        assert_eq!(rules.chains()[0].accept_command(112), format!("{program} -I INPUT -p 112 -j ACCEPT"));
     }
 }

@@ -84,6 +84,16 @@ const ICMPV6_TYPES: Symbols = &[("packet-too-big", 2), ("echo-request", 128), ("
 /// Only iptables counts a translated address as a state.
 const STATES: Symbols =
     &[("invalid", 1), ("established", 2), ("related", 4), ("new", 8), ("untracked", 0x40), ("dnat", 0x80)];
+const TCP_FLAGS: Symbols = &[
+    ("fin", 1),
+    ("syn", 2),
+    ("rst", 4),
+    ("psh", 8),
+    ("ack", 0x10),
+    ("urg", 0x20),
+    ("all", 0x3f),
+    ("none", 0),
+];
 
 /// A property of a packet that a rule can test. Numbers are those of the kernel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,6 +114,8 @@ pub enum Field {
     Destination,
     /// The destination port.
     Port,
+    /// The source port.
+    SourcePort,
     /// The connection tracking state.
     State,
     /// Whether the frame is unicast, broadcast or multicast.
@@ -138,7 +150,7 @@ impl Value {
             Field::Protocol => {
                 Self::numbers(text, PROTOCOLS).or_else(|| Self::numbers(text, OTHER_PROTOCOLS))
             }
-            Field::Port => Self::numbers(text, &[]),
+            Field::Port | Field::SourcePort => Self::numbers(text, &[]),
             Field::State => Self::numbers(text, STATES),
             Field::PacketType => Self::numbers(text, PACKET_TYPES),
             Field::AddressType => Self::numbers(text, ADDRESS_TYPES),
@@ -199,6 +211,15 @@ impl Value {
 
 pub(super) fn is_protocol(word: &str) -> bool {
     PROTOCOLS.iter().any(|(name, _)| *name == word)
+}
+
+/// Parses TCP flags: `SYN,ACK`, `0x2,0x10` or `(0x2|0x10)`.
+pub(super) fn tcp_flags(text: &str) -> Option<u8> {
+    let mut flags = 0;
+    for flag in text.trim_matches(['(', ')']).split([',', '|']) {
+        flags |= u8::try_from(Value::numbers(flag, TCP_FLAGS)?.first_number()?).ok()?;
+    }
+    Some(flags)
 }
 
 /// Parses the target of a redirection: `8080`, `:8080` or `8080-8090`.

@@ -3,7 +3,9 @@
 use std::collections::HashMap;
 
 use super::packet::Path;
-use super::{Action, Chain, Inbound, Rule, Ruleset, Syntax};
+use super::{Action, Chain, ConnectionState, Field, Inbound, Rule, Ruleset, Syntax};
+use crate::addr::Endpoint;
+use crate::ipvs::table::Protocol;
 
 /// The kernel's limit on nested jumps.
 pub(super) const MAX_JUMP_DEPTH: usize = 16;
@@ -11,8 +13,10 @@ pub(super) const MAX_JUMP_DEPTH: usize = 16;
 const UFW_USER_CHAINS: [&str; 2] = ["ufw-user-input", "ufw6-user-input"];
 /// Chains that only the iptables backend of firewalld has: the first in versions 0 and 1, and the second in version 2.
 const FIREWALLD_CHAINS: [&str; 2] = ["INPUT_ZONES", "INPUT_POLICIES"];
+/// Parts of the conditions that limit a rate.
+const LIMITS: [&str; 4] = ["--limit ", "--hashlimit-", "--hitcount", "limit rate"];
 
-/// A firewall rule or chain policy that is certain to drop a packet.
+/// A firewall rule or chain policy that keeps a packet from passing unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dropped<'a> {
     /// The base chain that must accept the packet to prevent the drop.
@@ -25,6 +29,8 @@ pub struct Dropped<'a> {
     pub(super) is_ufw: bool,
     /// True if the packet can reach a rule that `ufw allow` appends.
     pub(super) reaches_ufw_allow: bool,
+    /// The rule, or `None` for a policy.
+    pub(super) cause: Option<&'a Rule>,
 }
 
 /// Whether a NAT rule changes a packet.
@@ -46,22 +52,63 @@ impl Ruleset {
             if outcomes.may_pass || outcomes.translated_by.is_some() {
                 continue;
             }
-            let rule = match outcomes.dropped_by {
-                Some(rule) if !outcomes.may_return => rule.text.as_str(),
-                _ if !chain.drops_by_default => continue,
-                _ if chain.syntax == Syntax::Nft => "policy drop",
-                _ => "policy DROP",
-            };
-            let rule = format!("{} {}: {rule}", chain.family, chain.table);
-            drops.push(Dropped {
-                chain,
-                rule,
-                is_firewalld: self.is_firewalld(&chain.table),
-                is_ufw: self.is_ufw(chain),
-                reaches_ufw_allow: outcomes.may_reach_ufw_allow,
-            });
+            let cause = outcomes.dropped_by.filter(|_| !outcomes.may_return);
+            if cause.is_some() || chain.drops_by_default {
+                drops.push(self.dropped(chain, cause, outcomes));
+            }
         }
         drops
+    }
+
+    /// Returns a rule or policy that drops the packet, or does so depending on a condition that cannot be evaluated.
+    pub fn possible_drop(&self, packet: &Inbound<'_>) -> Option<Dropped<'_>> {
+        let mut chains = self.traverse(&self.after_notrack(packet), Goal::Verdict).into_iter();
+        let (chain, outcomes) = chains.find(|(chain, outcomes)| outcomes.may_drop_in(chain))?;
+        Some(self.dropped(chain, outcomes.dropped_by, outcomes))
+    }
+
+    /// Returns a rule that counts the packet against a limit for new connections.
+    pub fn connection_limit(&self, packet: &Inbound<'_>) -> Option<Dropped<'_>> {
+        let mut chains = self.traverse(&self.after_notrack(packet), Goal::Verdict).into_iter();
+        let (chain, outcomes) =
+            chains.find(|(chain, outcomes)| outcomes.limited_by.is_some() && outcomes.may_drop_in(chain))?;
+        Some(self.dropped(chain, outcomes.limited_by, outcomes))
+    }
+
+    /// Returns the chains that may give a service's replies another source address than the VIP.
+    ///
+    /// That matters after a failover with `net.ipv4.vs.conntrack`: if the real server sends first, its packet starts a tracked
+    /// connection, to which the NAT rules apply.
+    pub fn translating_replies(&self, protocol: Protocol, vip: Endpoint) -> Vec<Dropped<'_>> {
+        let request = Inbound::opening(None, protocol, vip).later(ConnectionState::New);
+        let reply = Inbound { destination: None, port: None, source_port: request.port, ..request };
+        let mut found = Vec::new();
+        for (chain, outcomes) in self.traverse(&reply.source(vip.addr).sent(), Goal::Verdict) {
+            match outcomes.translated_by.map(|rule| &rule.action) {
+                // The first translation is final, even if it changes nothing.
+                Some(Action::Snat(Some(source))) if *source == vip.addr => return Vec::new(),
+                Some(Action::Snat(_)) => found.push(self.dropped(chain, outcomes.translated_by, outcomes)),
+                _ => {}
+            }
+        }
+        found
+    }
+
+    fn dropped<'a>(
+        &'a self,
+        chain: &'a Chain,
+        cause: Option<&'a Rule>,
+        outcomes: Outcomes<'_>,
+    ) -> Dropped<'a> {
+        let policy = if chain.syntax == Syntax::Nft { "policy drop" } else { "policy DROP" };
+        Dropped {
+            chain,
+            rule: format!("{} {}: {}", chain.family, chain.table, cause.map_or(policy, |rule| &rule.text)),
+            is_firewalld: self.is_firewalld(&chain.table),
+            is_ufw: self.is_ufw(chain),
+            reaches_ufw_allow: outcomes.may_reach_ufw_allow,
+            cause,
+        }
     }
 
     /// Returns whether the packet reaches a NAT rule that matches it.
@@ -99,8 +146,8 @@ impl Ruleset {
     }
 
     /// Returns the packet with the effect of the NOTRACK rules that it reaches.
-    fn after_notrack<'p>(&self, packet: &Inbound<'p>) -> Inbound<'p> {
-        let mut is_untracked = Some(false);
+    pub(super) fn after_notrack<'p>(&self, packet: &Inbound<'p>) -> Inbound<'p> {
+        let mut is_untracked = packet.is_untracked;
         for (chain, outcomes) in self.traverse(packet, Goal::Notrack) {
             if outcomes.may_untrack && is_untracked != Some(true) {
                 // An ingress chain sees only the packets of its devices, which are not modelled.
@@ -160,6 +207,14 @@ struct Outcomes<'a> {
     dropped_by: Option<&'a Rule>,
     /// The last rule that may translate the packet.
     translated_by: Option<&'a Rule>,
+    /// The last rule that may count the packet against a limit for one state of connection tracking.
+    limited_by: Option<&'a Rule>,
+}
+
+impl Outcomes<'_> {
+    fn may_drop_in(&self, base: &Chain) -> bool {
+        self.dropped_by.is_some() || self.may_return && base.drops_by_default
+    }
 }
 
 /// The traversal of one table by one packet.
@@ -176,6 +231,9 @@ impl<'a> Traversal<'a, '_> {
         let mut outcomes = Outcomes::default();
         for rule in chain.parsed_rules() {
             let is_match = self.packet.matches(rule);
+            if is_match.is_none() && rule.tests(Field::State) && rule.has_unknown(&LIMITS) {
+                outcomes.limited_by = Some(rule);
+            }
             match &rule.action {
                 _ if is_match == Some(false) => continue,
                 Action::Notrack if self.goal == Goal::Notrack => outcomes.may_untrack = true,
@@ -196,6 +254,7 @@ impl<'a> Traversal<'a, '_> {
                     outcomes.may_reach_ufw_allow |= called.may_reach_ufw_allow;
                     outcomes.dropped_by = called.dropped_by.or(outcomes.dropped_by);
                     outcomes.translated_by = called.translated_by.or(outcomes.translated_by);
+                    outcomes.limited_by = called.limited_by.or(outcomes.limited_by);
                     if called.may_return && matches!(rule.action, Action::Jump(_)) {
                         continue;
                     }

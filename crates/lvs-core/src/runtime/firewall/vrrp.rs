@@ -86,7 +86,7 @@ fn find_drops(packets: Vec<Inbound<'_>>) -> Vec<DroppedVrrp> {
             } else if drop.is_ufw {
                 ufw_command(packet.family, packet.protocol)
             } else {
-                drop.chain.accept_command(packet.protocol, None)
+                drop.chain.accept_command(packet.protocol)
             },
             rule: drop.rule,
         }));

@@ -54,7 +54,8 @@ pub(crate) fn tables() -> Result<Vec<Table>, NetlinkError> {
 
     let with_sets = dump(message::GET_SET, |body| name_in(body, set::TABLE))?;
     let own = dump(message::GET_CHAIN, |body| {
-        name_in(body, chain::TABLE).filter(|_| name_in(body, chain::NAME).is_some_and(|(_, name)| name == CHAIN))
+        name_in(body, chain::TABLE)
+            .filter(|_| name_in(body, chain::NAME).is_some_and(|(_, name)| name == CHAIN))
     })?;
     let tables = names.into_iter().map(|key| Table {
         has_sets: with_sets.contains(&key),

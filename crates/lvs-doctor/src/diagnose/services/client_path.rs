@@ -76,6 +76,11 @@ pub(in crate::diagnose) fn undelivered(
     Some(cause)
 }
 
+/// Returns the interface on which the packets for a VIP arrive. Those for a VIP without ARP may arrive on any.
+pub(super) fn interface_of(evidence: &Evidence, vip: IpAddr) -> Option<&str> {
+    evidence.network.answers_for(vip).then(|| &*evidence.network.vips[&vip].device)
+}
+
 /// A firewall rule that certainly drops a packet.
 pub(in crate::diagnose) struct Blocked {
     pub rule: String,
@@ -99,16 +104,12 @@ impl<'a> FirstPacket<'a> {
         protocol: Protocol,
         to: Endpoint,
     ) -> Option<Self> {
-        let packet =
-            Inbound::new(device, Family::of(to.addr), protocol.number().try_into().ok()?).to(to.addr);
-        let packet = if to.port == 0 { packet } else { packet.port(to.port) };
-        Some(Self { rules: rules.get()?, packet, protocol, to })
+        Some(Self { rules: rules.get()?, packet: Inbound::opening(device, protocol, to), protocol, to })
     }
 
-    /// Describes a packet that arrives on the interface of a VIP. One for a VIP without ARP may arrive on any interface.
+    /// Describes a packet that arrives on the interface of a VIP.
     pub(super) fn to_vip(evidence: &'a Evidence, protocol: Protocol, to: Endpoint) -> Option<Self> {
-        let device = evidence.network.answers_for(to.addr).then(|| &*evidence.network.vips[&to.addr].device);
-        Self::new(&evidence.rules, device, protocol, to)
+        Self::new(&evidence.rules, interface_of(evidence, to.addr), protocol, to)
     }
 
     pub(in crate::diagnose) fn translation(&self) -> Translation<'a> {
@@ -121,7 +122,7 @@ impl<'a> FirstPacket<'a> {
             return None;
         }
         let drop = self.rules.drops(&self.packet).into_iter().next()?;
-        let fix = drop.open_command(self.protocol, self.to);
+        let fix = drop.open_command(self.rules, self.protocol, self.to.port);
         Some(Blocked { rule: drop.rule, fix })
     }
 

@@ -113,7 +113,7 @@ fn not_sent(evidence: &Evidence, instance: &Router, found: &mut Problems) {
     let query = evidence.rules.get().zip(advertisement(evidence, instance));
     if let Some(drop) = query.and_then(|(rules, packet)| rules.drops(&packet).pop()) {
         cause += &format!(": the firewall drops them ({})", drop.rule);
-        fix = drop.chain.accept_command(VRRP, None);
+        fix = drop.chain.accept_command(VRRP);
     }
     found.add(Warning, Code::AdvertNotSent, &instance.name, &cause, &fix);
 }
