@@ -48,7 +48,6 @@ fn printed_fix_repairs_the_firewall() {
     check_faults(
         Topology::Nat,
         &[
-            ("d1", "INPUT -p tcp --dport 80 -m comment --comment 'no -j ACCEPT' -j REJECT", "firewall"),
             ("d1", "INPUT -p tcp -m conntrack --ctstate INVALID -j DROP", "invalid_packets"),
             ("d1", "FORWARD -j DROP", "forward_firewall"),
             ("r1", "INPUT -p tcp --dport 80 -j DROP", "firewall"),
@@ -246,7 +245,128 @@ fn printed_commands_open_a_service_with_a_mark() {
 fn printed_commands_store_no_firewalld_rule_that_fails_to_load() {
     let host = Lab::new().host("director", &["10.0.0.1/24"]);
     host.write("/run/rules", "-A -t 10.0.0.100:443\n-a -t 10.0.0.100:443 -r 10.0.0.11 -g\n");
-    host.script("/etc/firewall-cmd", r#"echo "$2"; [ "$2" != --direct ]"#);
+    host.script(
+        "/etc/firewall-cmd",
+        r#"echo "$1" >>/run/calls; [ "$1" != --direct ] || { echo COMMAND_FAILED; exit 13; }"#,
+    );
     let output = host.sh("lvs-doctor firewall firewalld 10.0.0.1 -f /run/rules | PATH=/etc:$PATH sh");
-    assert!(output.status == 1 && output.stdout.ends_with("--permanent\n--direct\n"), "{output}");
+    assert!(output.status == 1 && output.stderr.contains("COMMAND_FAILED"), "{output}");
+    assert!(host.read("/run/calls").ends_with("--permanent\n--direct\n"));
+}
+
+/// Prints the commands for iptables, and runs them.
+const OPEN: &str = "lvs-doctor firewall iptables 10.0.0.1 10.0.0.2 >/run/open; sh /run/open";
+
+#[test]
+fn printed_commands_open_hardened_firewalls() {
+    let cluster = DoctorCluster::start(Topology::Direct, USE_LEGACY);
+    let master = cluster.host("d1");
+    let tracked = "-m state --state ESTABLISHED -j ACCEPT";
+    for rules in [
+        format!(
+            "-A INPUT -s 10.0.0.0/24 -p vrrp -j ACCEPT; iptables -A INPUT {tracked}; iptables -P INPUT DROP"
+        ),
+        "-A INPUT -p tcp ! --syn -m state --state NEW -j DROP".to_owned(),
+        format!(
+            "-A OUTPUT -d 10.0.0.8/29 -j ACCEPT; iptables -A OUTPUT -p vrrp -j ACCEPT; iptables -A OUTPUT {tracked}; iptables -P OUTPUT DROP"
+        ),
+    ] {
+        cluster.sh("d1", &format!("iptables {rules}"));
+        assert!(!cluster.serves(), "{rules}");
+        let found = wait_for_report(master, &rules, |report| report["problems"][0]["code"] == "firewall");
+        assert_eq!(found["services"][0]["verdict"], "failing");
+
+        let (hint, _) = found["problems"][0]["fix"]
+            .as_str()
+            .and_then(|fix| fix.split_once(" DIRECTOR..."))
+            .expect("a hint");
+        cluster.sh("d1", &format!("{hint} 10.0.0.1 10.0.0.2 >/run/open; sh /run/open"));
+        cluster.wait_for_service();
+        assert_healthy(master, &[]);
+        cluster.sh("d1", "iptables -P INPUT ACCEPT; iptables -P OUTPUT ACCEPT; iptables -F");
+    }
+}
+
+#[test]
+fn printed_commands_fail_with_the_rule_that_they_cannot_pass() {
+    let cluster = DoctorCluster::start(Topology::Direct, USE_LEGACY);
+    for rule in [
+        "mangle -A PREROUTING -m conntrack --ctstate INVALID -j DROP",
+        "filter -A INPUT -d 10.0.0.100/32 -j DROP",
+    ] {
+        cluster.sh("d1", &format!("iptables -F; iptables -t mangle -F; iptables -t {rule}"));
+        let output = cluster.host("d1").sh(OPEN);
+        assert!(output.status == 1 && output.stderr.contains(&rule.replacen(' ', ": ", 1)), "{output}");
+    }
+}
+
+#[test]
+fn denied_client_stays_out_with_sloppy_tcp() {
+    let cluster = DoctorCluster::start(Topology::Direct, USE_LEGACY);
+    cluster.sh(
+        "d1",
+        &format!("sysctl -w net.ipv4.vs.sloppy_tcp=1; iptables -A INPUT -s 172.16.0.1 -j DROP; {OPEN}"),
+    );
+    assert!(!cluster.serves());
+    cluster.sh("d1", "iptables -D INPUT -s 172.16.0.1 -j DROP");
+    cluster.wait_for_service();
+}
+
+#[test]
+fn clients_show_what_an_unreadable_rule_does() {
+    let cluster = DoctorCluster::start(Topology::Direct, USE_LEGACY);
+    let _client = cluster.host("router").spawn(&format!("lab client {WEB} --rate 2"));
+    // The doctor does not interpret a packet's mark.
+    for (rule, effect) in
+        [("INPUT -p tcp --dport 80 ! --syn", "after the first"), ("OUTPUT -d 10.0.0.100", "outgoing")]
+    {
+        cluster.sh("d1", &format!("iptables -F; iptables -A {rule} -m mark --mark 0 -j DROP"));
+        wait_for_report(cluster.host("d1"), effect, |report| {
+            let cause = report["problems"][0]["cause"].as_str().unwrap_or_default();
+            report["services"][0]["verdict"] == "failing"
+                && cause.contains(effect)
+                && cause.contains("--mark")
+        });
+    }
+}
+
+#[test]
+fn flood_of_syns_is_no_problem() {
+    const FLOOD: &str = "from socket import *; import random, struct, time
+raw = socket(AF_INET, SOCK_RAW, IPPROTO_RAW)
+while True:
+    source = bytes([198, 18, random.randrange(4), random.randrange(256)])
+    header = struct.pack('!BxH4xBB2x4s4s', 0x45, 40, 64, 6, source, inet_aton('10.0.0.100'))
+    raw.sendto(header + struct.pack('!HHIIBBHI', 40000, 80, 1, 0, 80, 2, 512, 0), ('10.0.0.100', 0))
+    time.sleep(0.02)";
+    let cluster = DoctorCluster::start(Topology::Direct, USE_LEGACY);
+    let master = cluster.host("d1");
+    cluster.sh("d1", &format!("{}\n{OPEN}", drop_by_default()));
+    assert_healthy(master, &[]);
+
+    let _flood = cluster.host("router").spawn(&["python3", "-c", FLOOD]);
+    wait_for_report(master, "the stalled handshakes", |report| {
+        assert_eq!(report["status"], "healthy", "{report}");
+        report["notes"].to_string().contains("no-replies") && report["services"][0]["verdict"] == "not-tested"
+    });
+}
+
+#[test]
+fn director_names_its_own_rule_against_a_replaced_peer() {
+    let lab = Lab::new();
+    let directors = [("100", "102"), ("101", "100")].map(|(last, peer)| {
+        let host = lab.host(last, &[&format!("10.0.0.{last}/24")]);
+        host.write("/run/rules", "-A -t 10.0.0.111:443\n");
+        units::write_options(&host, "--rules /run/rules", "--interface ens192 --vrid 51 --vip 10.0.0.111");
+        let open = format!("lvs-doctor firewall iptables 10.0.0.{last} 10.0.0.{peer} | sh");
+        host.ok(&["sh", "-ec", &format!("{}\n{open}", drop_by_default())]);
+        let daemons = units::DIRECTOR.map(|unit| units::start(&host, unit));
+        wait(30 * SECONDS, "a master", || last == "101" || host.holds("10.0.0.111"));
+        (host, daemons)
+    });
+    wait_for_report(&directors[0].0, "its own firewall", |report| {
+        report["problems"]
+            .to_string()
+            .contains("this host's firewall drops the packets that the director 10.0.0.101")
+    });
 }

@@ -1,5 +1,6 @@
 //! Works out the host's role and runs the commands that apply to it.
 
+mod capture;
 mod configuration;
 mod options;
 mod probes;
@@ -20,9 +21,9 @@ use lvs_core::sys::kernel_version::KernelVersion;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::time::Time;
 use lvs_protocol::doctor::Code;
+use lvs_protocol::ipvs_sysctl::IpvsSysctl;
 use lvs_protocol::options_file;
 use lvs_protocol::options_file::is_reset_after_running;
-use lvs_protocol::vrrpd::SyncState;
 use serde::de::DeserializeOwned;
 
 use crate::evidence::{CheckStatus, ConfigFinding, Daemons, Evidence, Failure, Observed, Table, VrrpStatus};
@@ -88,9 +89,10 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
         }
     }
 
-    if let Some(before) = &evidence.daemons.vrrp_before {
-        let next_sample = (sampled_at + sample_interval(before)).min(start + MAX_SAMPLE_DELAY);
-        sleep(next_sample.since(clock::now()));
+    let interval = evidence.daemons.vrrp_before.as_ref().map_or(Duration::ZERO, sample_interval);
+    evidence.capture = capture::run(&evidence, sampled_at + interval, start + MAX_SAMPLE_DELAY);
+    if evidence.daemons.vrrp_before.is_some() {
+        sleep((sampled_at + interval).min(start + MAX_SAMPLE_DELAY).since(clock::now()));
         vrrp = start_status("vrrpd", &evidence.daemons);
     }
     // A slow probe may have used up the time, which must not make the daemon look unresponsive.
@@ -180,9 +182,8 @@ fn observe<T: Send + 'static>(name: &str, deadline: Time, read: fn() -> Option<T
 
 /// Returns the time after which a second status shows whether an error persists.
 fn sample_interval(status: &VrrpStatus) -> Duration {
-    let is_unconfirmed =
-        status.connection_sync.as_ref().is_some_and(|sync| sync.state == SyncState::Unconfirmed);
-    let mut interval = if is_unconfirmed { SYNC_CONFIRMATION_TIME } else { Duration::ZERO };
+    let mut interval =
+        if capture::is_sync_unconfirmed(status) { SYNC_CONFIRMATION_TIME } else { Duration::ZERO };
     for instance in &status.instances {
         if instance.error_counters().any(|(_, count)| count > 0) {
             // The other router may use the default interval of one second.
@@ -215,6 +216,7 @@ fn collect_director(
         evidence.is_director = true;
         settings = Some(Job::start("ipvsctl", &["settings"]));
         ipvs.has_reset_after = is_reset_after_running();
+        ipvs.keeps_conntrack = IpvsSysctl::Conntrack.is_on();
         ipvs.hash_order = observe("server order", deadline, hash_order::read);
         ipvs.earlier_connections = observe("connections", deadline, connections::sample);
     }

@@ -1,26 +1,28 @@
 //! The input of the diagnosis, with one type for each source, and the questions that combine several sources.
 
+mod ipvs;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
-use lvs_core::addr::{Endpoint, Family};
+use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::{Check, Command, Instance, Notify, VirtualServer};
 use lvs_core::conf::{Config, Place};
-use lvs_core::ipvs::Stats;
-use lvs_core::ipvs::table::{Protocol, ServiceKey};
+use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::runtime::firewall::{Field, Rule, Ruleset};
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::NotifyFailure;
+use lvs_core::sys::ethernet::capture::Packet;
 use lvs_core::sys::kernel_version::KernelVersion;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_protocol::checksums::Checksum;
 use lvs_protocol::doctor::{Code, Subject};
-use lvs_protocol::findings::{Setting, Severity};
+use lvs_protocol::findings::Severity;
 use lvs_protocol::marks::may_set;
 use lvs_protocol::options_file;
 use lvs_protocol::rs_prep::{CheckReport, Holder, ProbeReport};
-use lvs_protocol::tcpcheck::ServiceName;
 pub(crate) use lvs_protocol::tcpcheck::{
     Server as CheckedServer, Service as CheckedService, Status as CheckStatus,
 };
@@ -28,9 +30,8 @@ pub(crate) use lvs_protocol::vrrpd::Report as VrrpStatus;
 use lvs_protocol::vrrpd::{Router, State};
 use serde::Deserialize;
 
+pub(crate) use self::ipvs::{Ipvs, MAX_SUCCESS_AGE, Table, TableServer, TableService};
 use crate::config_summary::ConfigSummary;
-use crate::observe::connections::Entry;
-use crate::observe::hash_order::HashOrder;
 use crate::observe::ipvsadm_service::IpvsadmService;
 use crate::observe::layout::Layout;
 use crate::observe::network::Network;
@@ -54,6 +55,8 @@ pub(crate) struct Evidence {
     pub ipvs: Ipvs,
     pub probes: Probes,
     pub rules: Observed<Ruleset>,
+    /// The packets of half-open connections and of an unconfirmed connection sync.
+    pub capture: Capture,
     pub sockets: Observed<Sockets>,
     /// The result of `rs-prep check`.
     pub real_server: Observed<CheckReport<Finding>>,
@@ -108,6 +111,13 @@ impl Evidence {
         let configured = self.config.summary.services.values().filter_map(|service| service.vip);
         configured.chain(self.ipvs.services().iter().flat_map(|service| self.vips_of(service))).collect()
     }
+}
+
+/// All packets for some destinations, which were recorded just before the last sample of the connections.
+#[derive(Debug, Default)]
+pub(crate) struct Capture {
+    pub packets: Vec<Packet>,
+    pub duration: Duration,
 }
 
 #[derive(Debug, Default)]
@@ -370,139 +380,6 @@ pub(crate) struct Options {
 pub(crate) struct Daemon<'a> {
     pub config: Option<&'a LoadedConfig>,
     pub notify_failures: &'a [NotifyFailure],
-}
-
-#[derive(Debug, Default)]
-pub(crate) struct Ipvs {
-    /// True if IPVS is needed, but is neither in the kernel nor among the modules that this host can load.
-    pub is_missing: bool,
-    pub table: Observed<Table>,
-    pub hash_order: Observed<HashOrder>,
-    pub settings: Observed<Vec<Setting<Code>>>,
-    /// True if `tcpcheck watch --reset-after` turns the sysctls that move clients on whenever they are needed.
-    pub has_reset_after: bool,
-    /// Samples of the connection table, from before and after the probes.
-    pub earlier_connections: Observed<Vec<Entry>>,
-    pub connections: Observed<Vec<Entry>>,
-}
-
-impl Ipvs {
-    pub(crate) fn services(&self) -> &[TableService] {
-        self.table.get().map_or(&[], |table| &table.services)
-    }
-
-    pub(crate) fn timeouts(&self) -> Timeouts {
-        self.table.get().map(|table| table.timeouts).unwrap_or_default()
-    }
-
-    pub(crate) fn setting(&self, name: &Code) -> Option<i64> {
-        Some(self.settings.items().iter().find(|setting| setting.name == *name)?.value.into())
-    }
-}
-
-/// The JSON output of `ipvsctl list`.
-#[derive(Debug, Default, Deserialize)]
-pub(crate) struct Table {
-    pub daemons: Vec<serde::de::IgnoredAny>,
-    pub services: Vec<TableService>,
-    pub timeouts: Timeouts,
-}
-
-/// The timeouts of connections, in seconds.
-#[derive(Clone, Copy, Debug, Default, Deserialize)]
-pub(crate) struct Timeouts {
-    pub tcp: u64,
-    pub tcp_fin: u64,
-    pub udp: u64,
-}
-
-#[derive(Debug, Deserialize)]
-pub(crate) struct TableService {
-    pub protocol: Option<String>,
-    pub address: Option<IpAddr>,
-    pub port: Option<u16>,
-    pub mark: Option<u32>,
-    pub family: Option<String>,
-    #[serde(default)]
-    pub scheduler: String,
-    /// For `sh` and `mh`, the first is the fallback flag and the second is the port flag.
-    #[serde(default)]
-    pub scheduler_flags: [bool; 3],
-    pub persistence: Option<serde::de::IgnoredAny>,
-    pub servers: Vec<TableServer>,
-    #[serde(default)]
-    pub stats: Stats,
-}
-
-impl TableService {
-    pub(crate) fn name(&self) -> String {
-        let family = if self.is_ipv6() { Family::Inet6 } else { Family::Inet };
-        let key = match self.endpoint() {
-            Some(vip) => ServiceKey::Addr { protocol: self.protocol(), vip },
-            None => ServiceKey::Mark { mark: self.mark.unwrap_or(0), family },
-        };
-        ServiceName::Single(key).to_string()
-    }
-
-    pub(crate) fn endpoint(&self) -> Option<Endpoint> {
-        Some(Endpoint::new(self.address?, self.port?))
-    }
-
-    pub(crate) fn is_ipv6(&self) -> bool {
-        self.family.as_deref() == Some("inet6")
-    }
-
-    /// A firewall mark counts as TCP.
-    pub(crate) fn protocol(&self) -> Protocol {
-        match self.protocol.as_deref() {
-            Some("udp") => Protocol::Udp,
-            Some("sctp") => Protocol::Sctp,
-            _ => Protocol::Tcp,
-        }
-    }
-
-    /// Returns the real server of a connection, if it is still in the table.
-    pub(crate) fn server_of(&self, entry: &Entry) -> Option<&TableServer> {
-        self.servers.iter().find(|server| server.has(entry))
-    }
-
-    pub(crate) fn covers(&self, entry: &Entry) -> bool {
-        self.address == Some(entry.vip.addr)
-            && self.protocol.as_ref() == Some(&entry.protocol)
-            && self.port.is_some_and(|port| port == 0 || port == entry.vip.port)
-    }
-}
-
-#[derive(Debug, Deserialize)]
-pub(crate) struct TableServer {
-    pub address: IpAddr,
-    pub port: u16,
-    pub forward: String,
-    pub weight: u32,
-    pub upper_threshold: u64,
-    pub active_connections: u64,
-    pub inactive_connections: u64,
-    #[serde(default)]
-    pub stats: Stats,
-}
-
-impl TableServer {
-    pub(crate) fn is_nat(&self) -> bool {
-        self.forward == "masq"
-    }
-
-    pub(crate) fn has(&self, entry: &Entry) -> bool {
-        self.address == entry.server.addr
-            && (!self.is_nat() || self.port == 0 || self.port == entry.server.port)
-    }
-
-    pub(crate) fn connections(&self) -> u64 {
-        self.active_connections + self.inactive_connections
-    }
-
-    pub(crate) fn endpoint(&self) -> Endpoint {
-        Endpoint::new(self.address, self.port)
-    }
 }
 
 pub(crate) type Finding = lvs_protocol::findings::Finding<Code, Subject>;

@@ -4,13 +4,13 @@ use std::net::IpAddr;
 
 use lvs_core::compatibility::Compatibility;
 use lvs_core::runtime::config::DEFAULT_PATH;
+use lvs_core::runtime::firewall::Ruleset;
 use lvs_core::shell::word;
 use lvs_protocol::config_source::{APPLY_COMMAND, hint_for_rules};
-use lvs_protocol::ipvs_sysctl::IpvsSysctl;
+use lvs_protocol::firewall_rules;
 use lvs_protocol::options_file::{self, Daemon};
-use lvs_protocol::sysctl_command::set_permanently;
 
-use crate::evidence::Evidence;
+use crate::evidence::{Evidence, TableServer};
 use crate::observe::layout::Layout;
 use crate::observe::network::Network;
 
@@ -245,10 +245,16 @@ pub(super) fn release(instance: &str, repair: &str) -> String {
 }
 
 /// Returns the command that hides the clients' addresses from a NAT server, so that its routes do not matter.
-pub(super) fn snat(server: IpAddr) -> String {
+pub(super) fn snat(evidence: &Evidence, server: IpAddr) -> String {
     let tool = if server.is_ipv4() { "iptables" } else { "ip6tables" };
-    let keep_conntrack = set_permanently(IpvsSysctl::Conntrack.name(), 1);
-    format!("{keep_conntrack} && {tool} -t nat -A POSTROUTING -d {server} -j MASQUERADE")
+    format!("{} && {tool} -t nat -A POSTROUTING -d {server} -j MASQUERADE", keep_conntrack(evidence))
+}
+
+/// Returns the commands that make connection tracking follow the NAT connections.
+pub(super) fn keep_conntrack(Evidence { ipvs, rules, .. }: &Evidence) -> String {
+    let with_nat = ipvs.services().iter().filter(|service| service.servers.iter().any(TableServer::is_nat));
+    let services = with_nat.filter_map(|service| Some((service.protocol(), service.endpoint()?)));
+    firewall_rules::keep_conntrack(rules.get().unwrap_or(&Ruleset::default()), services)
 }
 
 /// Returns what is wrong with an interface that cannot be used, and the fix.

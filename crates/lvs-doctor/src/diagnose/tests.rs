@@ -24,6 +24,7 @@ use crate::report::{Code, Status};
 
 mod advice;
 mod causes;
+mod own_firewall;
 mod samples;
 mod services;
 

@@ -41,6 +41,10 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
                     add(severity(finding), finding, found);
                     found.set_last_effect("that host gets no new clients, because its health check fails");
                 }
+                (NatConntrack, _) => {
+                    let commands = vec![fixes::keep_conntrack(evidence)];
+                    add(severity(finding), &Finding { commands, ..finding.clone() }, found);
+                }
                 (NatGateway, _) => nat_gateway(evidence, finding, found),
                 (NoServer | NoService, _) => dead_server(evidence, finding, found),
                 _ => add(severity(finding), finding, found),
@@ -136,7 +140,10 @@ fn nat_gateway(evidence: &Evidence, finding: &Finding, found: &mut Problems) {
         |own: &IpAddr| network.fixed.iter().any(|(net, _)| net.contains(rip) && net.contains(*own));
     let gateway = config.vips().chain(network.addresses.iter().copied()).find(is_beside);
     let gateway = gateway.map_or("DIRECTOR".to_owned(), |addr| addr.to_string());
-    let fix = format!("on {rip}: ip route replace default via {gateway}  # or here: {}", fixes::snat(rip));
+    let fix = format!(
+        "on {rip}: ip route replace default via {gateway}  # or here: {}",
+        fixes::snat(evidence, rip)
+    );
     let severity = if clients_fail { Critical } else { Note };
     found.add(severity, Code::NatGateway, &finding.subject, &finding.sentence, &fix);
 }

@@ -10,9 +10,8 @@ use crate::observe::network::Network;
 const STALLED_AGE: std::ops::RangeInclusive<u64> = 2..=30;
 /// The number of clients with one stalled handshake each that port scans cannot explain.
 const MIN_STALLED_CLIENTS: usize = 10;
-/// The kernel's fixed timeouts, in seconds.
+/// The kernel's fixed timeout, in seconds.
 const SYN_RECV_TIMEOUT: u64 = 60;
-const TIME_WAIT_TIMEOUT: u64 = 120;
 
 /// Some entries of the connection table.
 pub(super) struct Traffic<'a> {
@@ -43,17 +42,7 @@ impl<'a> Traffic<'a> {
 
     /// Returns the seconds since the last packet of a TCP connection whose handshake completed.
     pub(super) fn last_success(&self) -> Option<u64> {
-        let timeouts = self.ipvs.timeouts();
-        let age = |entry: &&Entry| {
-            let timeout = match entry.state.as_str() {
-                "ESTABLISHED" => timeouts.tcp,
-                "FIN_WAIT" => timeouts.tcp_fin,
-                "TIME_WAIT" => TIME_WAIT_TIMEOUT,
-                _ => return None,
-            };
-            timeout.checked_sub(entry.expires)
-        };
-        self.entries.iter().filter_map(age).min()
+        self.entries.iter().filter_map(|entry| self.ipvs.success_age(entry)).min()
     }
 
     /// Returns true if a handshake completed while the probes ran.
@@ -92,6 +81,7 @@ impl<'a> Traffic<'a> {
     }
 }
 
-fn handshake_age(entry: &Entry) -> Option<u64> {
+/// Returns the seconds since the last SYN of a half-open connection, rounded up.
+pub(super) fn handshake_age(entry: &Entry) -> Option<u64> {
     (entry.state == "SYN_RECV").then(|| SYN_RECV_TIMEOUT.saturating_sub(entry.expires))
 }

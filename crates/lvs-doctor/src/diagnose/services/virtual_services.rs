@@ -1,6 +1,6 @@
 //! Gives each virtual service its verdict.
 //!
-//! Anyone can cause handshakes that do not complete, so those are never a problem.
+//! Anyone can cause handshakes that do not complete, so those alone are no problem. But they overrule the probes.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -18,9 +18,10 @@ use lvs_protocol::sysctl_command::set_permanently;
 use lvs_protocol::vrrpd::State;
 
 use super::client_path::{self, FirstPacket, client_test};
+use super::own_firewall::OwnFirewall;
 use super::traffic::Traffic;
 use crate::diagnose::{fixes, vrrp};
-use crate::evidence::{Evidence, TableServer, TableService};
+use crate::evidence::{Evidence, MAX_SUCCESS_AGE, TableServer, TableService};
 use crate::floating::DATABASE_PORTS;
 use crate::observe::connections::Entry;
 use crate::observe::requests::Answer;
@@ -36,8 +37,6 @@ const TCP_KEEPALIVE_SECS: u64 = 7200;
 const DEFAULT_TCP_TIMEOUT_SECS: u64 = 900;
 /// A shorter timeout also breaks slow responses. Sites with short requests choose 30 s on purpose.
 const MIN_TCP_TIMEOUT_SECS: u64 = 15;
-/// A completed connection is evidence for this many seconds.
-const MAX_SUCCESS_AGE: u64 = 10;
 /// The fix for stranded clients if `expire_nodest_conn` must stay off.
 const REPAIR_SERVER: &str = "tcpcheck status  # bring the server back; expire_nodest_conn would make packets loop between the directors";
 
@@ -77,13 +76,24 @@ struct VirtualService<'a> {
     clients: Traffic<'a>,
     /// The connections from this director and from the real servers.
     inside: Traffic<'a>,
+    firewall: OwnFirewall<'a>,
 }
 
 impl<'a> VirtualService<'a> {
     fn new(evidence: &'a Evidence, table: &'a TableService) -> Self {
         let servers = table.servers.iter().filter(|server| server.weight > 0).collect();
         let (clients, inside) = Traffic::of(&evidence.ipvs, &evidence.network, table);
-        Self { evidence, table, name: table.name(), vips: evidence.vips_of(table), servers, clients, inside }
+        let firewall = OwnFirewall::new(evidence, table);
+        Self {
+            evidence,
+            table,
+            name: table.name(),
+            vips: evidence.vips_of(table),
+            servers,
+            clients,
+            inside,
+            firewall,
+        }
     }
 
     fn has_nat(&self) -> bool {
@@ -116,13 +126,14 @@ impl<'a> VirtualService<'a> {
         let stranded = self.stranded_clients(found);
         self.idle_connections(found);
         self.diverted_clients(found);
+        self.firewall.diagnose(&self.clients, found);
         if let Some(cause) = self.known_cause(found) {
             return Service::failing(name, cause);
         }
-        self.stalled_handshakes(found);
+        let stalled = self.stalled_handshakes(found);
         match stranded.or(self.inside_client(found)) {
             Some(cause) => self.not_tested(&cause),
-            None => self.without_problem(found),
+            None => self.without_problem(stalled, found),
         }
     }
 
@@ -132,8 +143,8 @@ impl<'a> VirtualService<'a> {
         let problem = found.critical().find(|problem| match problem.code {
             Code::IpvsOff | Code::ConnMax | Code::NfConntrackMax => true,
             Code::Forwarding | Code::ForwardFirewall => self.has_nat(),
-            Code::Firewall => self.first_packet().and_then(FirstPacket::blocked).is_some(),
             _ if problem.subject == subject => true,
+            Code::Firewall => self.firewall.is_closed(),
             _ if !self.is_in(&problem.scope) => false,
             _ => self.servers.iter().any(|server| problem.subject.is_server(server.endpoint())),
         })?;
@@ -181,7 +192,8 @@ impl<'a> VirtualService<'a> {
         found.add(if is_held { Critical } else { Warning }, Code::NoMarkRule, &self.name, &cause, &fix);
     }
 
-    fn stalled_handshakes(&self, found: &mut Problems) {
+    /// Notes handshakes that have not completed, and returns their description.
+    fn stalled_handshakes(&self, found: &mut Problems) -> Option<String> {
         let (name, network) = (&self.name, &self.evidence.network);
         // The clients on one side of the router, or those of one server, may fail while the others are served.
         let distant = self.clients.only(|entry| !network.is_on_link(entry.client.addr));
@@ -190,17 +202,18 @@ impl<'a> VirtualService<'a> {
         for server in &self.servers {
             stalled = stalled.or(self.clients.only(|entry| server.has(entry)).stalled());
         }
-        let Some(entry) = stalled else { return };
+        let entry = stalled?;
         let (client, server) = (entry.client.addr, entry.server.addr);
         let cause = format!("connections to {name} have not completed, such as that of {client} on {server}");
         if self.has_nat() && network.fixed.iter().any(|(net, _)| net.contains(client) && net.contains(server))
         {
             let cause = format!("{cause}: both are on one network, so the replies may bypass the director");
-            found.add(Note, Code::NatLocalClient, name, &cause, &fixes::snat(server));
+            found.add(Note, Code::NatLocalClient, name, &cause, &fixes::snat(self.evidence, server));
         } else {
             let fix = format!("on {server}: lvs-doctor; ip route get {client}  # if that is a real client");
             found.add(Note, Code::NoReplies, name, &cause, &fix);
         }
+        Some(cause)
     }
 
     /// Explains connections from this director or from a real server that hang.
@@ -212,7 +225,8 @@ impl<'a> VirtualService<'a> {
         let client = entry.client.addr;
         let role = if self.evidence.network.has(client) { "director" } else { "real server" };
         let cause = format!("connections from the {role} {client} hang: their replies may bypass IPVS");
-        let fix = if self.has_nat() { fixes::snat(entry.server.addr) } else { self.client_test() };
+        let fix =
+            if self.has_nat() { fixes::snat(self.evidence, entry.server.addr) } else { self.client_test() };
         found.add(Note, Code::InsideClient, &self.name, &cause, &fix);
         Some(cause)
     }
@@ -383,7 +397,7 @@ impl<'a> VirtualService<'a> {
         }
     }
 
-    fn without_problem(&self, found: &mut Problems) -> Service {
+    fn without_problem(&self, stalled: Option<String>, found: &mut Problems) -> Service {
         if let Some(served) = self.recent_client(true) {
             return served;
         }
@@ -409,7 +423,7 @@ impl<'a> VirtualService<'a> {
                 "is active, and replies pass this director",
             );
         }
-        match limit.or(self.gap_in_probes()) {
+        match limit.or(stalled).or_else(|| self.gap_in_probes()) {
             Some(reason) => self.not_tested(&reason),
             None => Service::served(
                 &self.name,
@@ -461,9 +475,10 @@ impl<'a> VirtualService<'a> {
             "no rule names the mark's VIP".to_owned()
         } else if self.first_packet().is_some_and(|packet| packet.translation() != Translation::No) {
             "a NAT rule may send them elsewhere".to_owned()
-        } else {
-            let server = self.servers.iter().find(|server| !self.is_proven(server))?;
+        } else if let Some(server) = self.servers.iter().find(|server| !self.is_proven(server)) {
             format!("no probe shows that {} would serve one", server.address)
+        } else {
+            self.firewall.doubt()?
         };
         Some(format!("no client is known to be served, and {gap}"))
     }

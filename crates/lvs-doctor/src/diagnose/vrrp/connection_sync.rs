@@ -1,14 +1,17 @@
 //! Diagnoses connection sync, and decides whether open connections would survive a crash or a planned failover.
 
+use std::collections::BTreeSet;
+
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::Protocol;
+use lvs_core::runtime::firewall::{Dropped, Inbound};
 use lvs_protocol::checksums::Part;
+use lvs_protocol::firewall_rules::opening_hint;
 use lvs_protocol::safeguards::SafeguardKind;
 use lvs_protocol::vrrpd::{HandoverState, State, SyncState};
 
 use crate::config_summary::Service;
 use crate::diagnose::fixes;
-use crate::diagnose::services::client_path::{Blocked, FirstPacket};
 use crate::evidence::{Configuration, Daemons, Evidence, Ipvs};
 use crate::report::Severity::{Note, Warning};
 use crate::report::{Code, Problems, Survival};
@@ -17,8 +20,14 @@ const NO_SUCCESSOR: &str = "there may be no director that can take over";
 
 /// Reports the sync problems that vrrpd has detected, or else a missing sync daemon.
 pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
-    if let Some((cause, Blocked { rule, fix })) = blocked_handover(evidence) {
-        found.add(Warning, Code::SyncFirewall, "handover", &format!("{cause} ({rule})"), &fix);
+    if let Some((cause, drop)) = blocked_handover(evidence) {
+        found.add(
+            Warning,
+            Code::SyncFirewall,
+            "handover",
+            &format!("{cause} ({})", drop.rule),
+            &opening_hint(&drop),
+        );
     }
     let Some(status) = evidence.daemons.vrrp.get() else {
         let wants_sync =
@@ -103,23 +112,46 @@ pub(in crate::diagnose) fn unless_in_doubt(
             None => format!("director {} differs from this one in the VIPs", other.address),
         },
         None if found.has(&Code::ForwardFirewall, Code::ForwardFirewall) => {
-            "the firewall would drop some replies of the NAT real servers".to_owned()
+            "the firewall would drop or translate some replies of the NAT real servers".to_owned()
         }
         None => return survival,
     };
     Survival { connections_survive: None, reason }
 }
 
-/// Returns a description of the firewall rule that keeps the directors from exchanging their connections, if any.
-fn blocked_handover(evidence: &Evidence) -> Option<(String, Blocked)> {
-    let handover = evidence.daemons.vrrp.get()?.handover.as_ref()?;
-    if handover.state == HandoverState::Off || handover.cause.as_deref() == Some("local_servers") {
-        return None;
+/// Returns the firewall rule that keeps the directors from exchanging their connections, with a description.
+fn blocked_handover(evidence: &Evidence) -> Option<(String, Dropped<'_>)> {
+    let (status, rules) = (evidence.daemons.vrrp.get()?, evidence.rules.get()?);
+    let handover = status.handover.as_ref().filter(|handover| {
+        handover.state != HandoverState::Off && handover.cause.as_deref() != Some("local_servers")
+    });
+    if let Some(handover) = handover {
+        let to = Endpoint::new(handover.group, handover.port);
+        if let Some(drop) = rules.drops(&Inbound::opening(Some(&handover.interface), Protocol::Udp, to)).pop()
+        {
+            return Some((
+                format!("the firewall drops UDP port {}, over which connections are handed over", to.port),
+                drop,
+            ));
+        }
     }
-    let to = Endpoint::new(handover.group, handover.port);
-    let packet = FirstPacket::new(&evidence.rules, Some(&handover.interface), Protocol::Udp, to)?;
-    let cause = format!("the firewall drops UDP port {}, over which connections are handed over", to.port);
-    Some((cause, packet.blocked()?))
+
+    // The rules may admit only the former directors. Another cluster may use the same port, so this takes a missing peer.
+    let sync = status.connection_sync.as_ref().filter(|sync| sync.state == SyncState::Unconfirmed)?;
+    let datagrams =
+        evidence.capture.packets.iter().filter(|packet| packet.tcp_flags.is_none() && !packet.is_outgoing);
+    let flows: BTreeSet<_> = datagrams.map(|packet| (packet.from.addr, packet.to)).collect();
+    flows.into_iter().filter(|(from, _)| !evidence.network.has(*from)).find_map(|(from, to)| {
+        let drop =
+            rules.drops(&Inbound::opening(Some(&sync.interface), Protocol::Udp, to).source(from)).pop()?;
+        Some((
+            format!(
+                "this host's firewall drops the packets that the director {from} sends to UDP port {}",
+                to.port
+            ),
+            drop,
+        ))
+    })
 }
 
 /// Returns whether open connections would survive a planned failover; `None` if vrrpd has none to hand over.

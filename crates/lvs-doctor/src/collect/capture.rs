@@ -1,0 +1,42 @@
+//! Records the packets that this director's own firewall may be dropping. A director that works records none.
+
+use std::time::Duration;
+
+use lvs_core::addr::Endpoint;
+use lvs_core::sys::clock;
+use lvs_core::sys::ethernet::capture;
+use lvs_core::time::Time;
+use lvs_protocol::vrrpd::SyncState;
+
+use crate::config_summary::sync_destination;
+use crate::evidence::{Capture, Evidence, VrrpStatus};
+
+/// A new client repeats a lost packet within this time.
+const CLIENT_TIME: Duration = Duration::from_secs(2);
+
+/// Records until `next_sample`, or longer for the sake of stalled clients, but never beyond `limit`.
+pub(super) fn run(evidence: &Evidence, next_sample: Time, limit: Time) -> Capture {
+    let (start, stalled) = (clock::now(), evidence.ipvs.stalled_destinations());
+    let end = if stalled.is_empty() { next_sample } else { next_sample.max(start + CLIENT_TIME) }.min(limit);
+
+    let mut destinations = Vec::new();
+    if evidence.daemons.vrrp_before.as_ref().is_some_and(is_sync_unconfirmed) {
+        let group =
+            sync_destination(evidence.config.model.get().and_then(|model| model.global.sync_daemon.as_ref()));
+        destinations.push(group);
+        let sources = evidence.daemons.instances().iter().filter_map(|instance| instance.source);
+        destinations.extend(sources.map(|own| Endpoint::new(own, group.port)));
+    }
+    destinations.extend(stalled);
+    if destinations.is_empty() {
+        return Capture::default();
+    }
+
+    // Without a record, the diagnosis rests on the rules and the connection table.
+    let packets = capture::record(&destinations, end).unwrap_or_default();
+    Capture { packets, duration: end.since(start) }
+}
+
+pub(super) fn is_sync_unconfirmed(status: &VrrpStatus) -> bool {
+    status.connection_sync.as_ref().is_some_and(|sync| sync.state == SyncState::Unconfirmed)
+}
