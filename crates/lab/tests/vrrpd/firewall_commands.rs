@@ -143,6 +143,12 @@ fn each_table_is_read_with_the_tool_that_shows_all_of_its_conditions() {
         ("iptables", multiport.to_owned()),
         ("nftables", table("ip saddr @staff tcp dport 80 accept")),
         ("nftables", table("ct state established accept; ip saddr 10.0.0.9 drop")),
+        (
+            "nftables",
+            "nft 'table ip filter { chain input { type filter hook input priority 0; policy drop; \
+             ip saddr 10.0.0.9 drop; }; }'"
+                .to_owned(),
+        ),
     ] {
         let open =
             format!("PATH=/etc:$PATH lvs-doctor firewall {tool} 10.0.0.1 10.0.0.2 -f /run/rules >/run/open");

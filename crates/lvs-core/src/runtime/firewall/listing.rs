@@ -72,9 +72,9 @@ fn saved_table(table: &nft::Table) -> Option<(Family, String)> {
         "ip6" => (Family::Inet6, "ip6tables-nft-save"),
         _ => return None,
     };
-    // For an incompatible table, the tool prints only a comment.
+    // For a table with other rules or chains than its own, the tool prints a comment, and perhaps an empty table.
     let text = output(tool, &["-t", &table.name])?;
-    text.lines().any(|line| line.starts_with('*')).then_some((family, text))
+    (!text.lines().any(|line| line.starts_with("# Table "))).then_some((family, text))
 }
 
 fn output(tool: &str, args: &[&str]) -> Option<String> {
