@@ -6,9 +6,9 @@ use super::{Action, Chain, Field, Inbound, Rule, Ruleset};
 
 /// What nft lists for a condition of iptables that it cannot translate.
 const UNTRANSLATED: &str = "xt match";
-/// Parts of the conditions that are not parsed, but may select a service: concatenations, ranges and ipsets.
-const DESTINATION_TESTS: [&str; 9] =
-    ["dport", "daddr .", ". ip daddr", ". ip6 daddr", "--ports", "--dst-range", " dst", ",dst", UNTRANSLATED];
+/// Parts of the conditions that are not parsed, but may select a service, such as concatenations.
+const DESTINATION_TESTS: [&str; 6] =
+    ["dport", "daddr .", ". ip daddr", ". ip6 daddr", "--ports", UNTRANSLATED];
 
 /// A rule that opens a port or an address to some clients.
 #[derive(Clone, Debug)]
@@ -64,15 +64,20 @@ struct Route {
 impl Route {
     /// Adds the conditions of a rule. Returns `None` if no client's packet meets them.
     fn through(mut self, rule: &Rule, packet: &Inbound<'_>) -> Option<Self> {
-        self.names_service |=
-            rule.tests(Field::Destination) || rule.tests(Field::Port) || rule.has_unknown(&DESTINATION_TESTS);
+        // A range or an ipset of destinations makes an allow list only together with sources.
+        let pairs_hosts =
+            rule.has_unknown(&["dst"]) && (rule.tests(Field::Source) || rule.text.contains("src"));
+        self.names_service |= rule.tests(Field::Destination)
+            || rule.tests(Field::Port)
+            || rule.has_unknown(&DESTINATION_TESTS)
+            || pairs_hosts;
         for condition in &rule.matches {
             match (condition, packet.meets(condition)) {
                 (_, Some(true)) => continue,
                 (Match::Unknown, _) => self.selects_clients = true,
                 _ if matches!(
                     condition.field(),
-                    Some(Field::Source | Field::SourceMac | Field::InInterface)
+                    Some(Field::Source | Field::SourcePort | Field::SourceMac | Field::InInterface)
                 ) =>
                 {
                     self.selects_clients = true;
