@@ -305,7 +305,7 @@ fn denied_client_stays_out_with_sloppy_tcp() {
     let cluster = DoctorCluster::start(Topology::Direct, USE_LEGACY);
     cluster.sh(
         "d1",
-        &format!("sysctl -w net.ipv4.vs.sloppy_tcp=1; iptables -A INPUT -s 172.16.0.1 -j DROP; {OPEN}"),
+        &format!("sysctl -w net.ipv4.vs.sloppy_tcp=1; iptables -A INPUT -p tcp ! --syn -m state --state NEW -j DROP; iptables -A INPUT -s 172.16.0.1 -j DROP; {OPEN}"),
     );
     assert!(!cluster.serves());
     cluster.sh("d1", "iptables -D INPUT -s 172.16.0.1 -j DROP");

@@ -58,12 +58,18 @@ impl Conditions {
         self.and(&Self::new("! --tcp-flags SYN,ACK SYN", "tcp flags and (syn|ack) != syn"))
     }
 
-    /// Narrows TCP packets to those of open connections, which connection tracking does not recognize on a director. It
-    /// considers a FIN or an RST invalid, and any other packet new.
-    ///
-    /// With `sloppy_tcp`, IPVS forwards such a packet even if it fits no connection. The real server then answers with an RST.
+    /// Narrows TCP packets to those of open connections that connection tracking considers invalid, such as FIN and RST.
     #[must_use]
-    pub fn unrecognized(&self) -> Self {
+    pub fn invalid(&self) -> Self {
+        self.not_opening().and(&Self::new("-m conntrack --ctstate INVALID", "ct state invalid"))
+    }
+
+    /// Narrows TCP packets to all those of open connections. On a director, connection tracking considers most of them new.
+    ///
+    /// A denial that follows a rule for them ends no connection. With `sloppy_tcp`, IPVS forwards such a packet even if it
+    /// fits no connection, and the real server answers with an RST.
+    #[must_use]
+    pub fn later(&self) -> Self {
         self.not_opening().and(&Self::new("-m conntrack --ctstate INVALID,NEW", "ct state invalid,new"))
     }
 

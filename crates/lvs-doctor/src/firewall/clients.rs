@@ -44,6 +44,10 @@ pub(super) fn restrict(
         service.is_restricted =
             is_inactive || allow_list.as_ref().is_some_and(|list| list.bypassed_by.is_none());
 
+        service.needs_later_packets = samples(service.key, site, present)
+            .iter()
+            .any(|sample| present.singles_out_later_packets(&sample.packet(None)));
+
         let name = service.name();
         if is_inactive {
             warnings.push(format!(

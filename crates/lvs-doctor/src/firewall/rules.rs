@@ -85,14 +85,16 @@ pub(super) fn of(traffic: &Traffic) -> Vec<Rule> {
 
     for service in &traffic.services {
         let (family, packets) = (service.key.family(), of_service(service.key));
-        match service.key {
-            ServiceKey::Addr { protocol: Protocol::Tcp, .. } => {
-                add(Group::Cluster, family, packets.unrecognized());
-            }
-            ServiceKey::Addr { .. } => {}
-            ServiceKey::Mark { .. } => {
-                add(Group::Cluster, family, packets.and(&Conditions::port(Protocol::Tcp, 0)).unrecognized());
-            }
+        let segments = match service.key {
+            ServiceKey::Addr { protocol, .. } => (protocol == Protocol::Tcp).then(|| packets.clone()),
+            ServiceKey::Mark { .. } => Some(packets.and(&Conditions::port(Protocol::Tcp, 0))),
+        };
+        if let Some(segments) = segments {
+            add(
+                Group::Cluster,
+                family,
+                if service.needs_later_packets { segments.later() } else { segments.invalid() },
+            );
         }
         if !service.is_restricted {
             add(Group::Services, family, packets);

@@ -299,6 +299,27 @@ fn outgoing_packets_are_admitted_only_where_they_are_filtered() {
 }
 
 #[test]
+fn later_packets_bypass_the_denials_only_if_a_rule_would_harm_them() {
+    let scans = "INPUT -p tcp ! --tcp-flags FIN,SYN,RST,ACK SYN -m state --state NEW -j DROP";
+    let earlier = "INPUT -p tcp ! --tcp-flags SYN,ACK SYN -m conntrack --ctstate INVALID,NEW -j ACCEPT";
+    let limit = |port| {
+        format!("INPUT -p tcp --dport {port} -m state --state NEW -m recent --update --hitcount 6 -j DROP")
+    };
+    for (rules, is_bypassed) in [
+        ("INPUT -s 10.0.0.9 -j DROP", false),
+        (earlier, false),
+        (&limit(22), false),
+        (&limit(80), true),
+        (scans, true),
+        (&format!("{earlier}; {scans}"), true),
+        ("INPUT -s 10.0.0.8 -p tcp --dport 80 --tcp-flags FIN,SYN,RST,ACK SYN -j ACCEPT", true),
+    ] {
+        let script = printed(Tool::Iptables, WEB, DIRECTORS, &filter_table(rules)).unwrap();
+        assert_eq!(script.contains("INVALID,NEW"), is_bypassed, "{rules}");
+    }
+}
+
+#[test]
 fn ftp_service_names_its_missing_range() {
     let script =
         printed(Tool::Iptables, &WEB.replace(" 80 ", " 21 "), DIRECTORS, &Ruleset::default()).unwrap();

@@ -34,6 +34,8 @@ pub(super) struct Service {
     pub is_nat: bool,
     /// True if the administrator's rules alone decide which clients may connect.
     pub is_restricted: bool,
+    /// True if the administrator's rules would drop or limit the packets that follow a SYN.
+    pub needs_later_packets: bool,
 }
 
 impl Service {
@@ -70,7 +72,13 @@ impl Traffic {
             let is_nat = entry.servers.values().all(|server| server.forward == Forward::Masq);
             let remote = entry.servers.iter().filter(|(at, _)| !at.addr.is_loopback() && !site.has(at.addr));
             let servers = remote.map(|(at, server)| (*at, server.forward)).collect();
-            traffic.services.push(Service { key: *key, servers, is_nat, is_restricted: false });
+            traffic.services.push(Service {
+                key: *key,
+                servers,
+                is_nat,
+                is_restricted: false,
+                needs_later_packets: false,
+            });
 
             let protocol = match *key {
                 ServiceKey::Addr { protocol, vip } => {

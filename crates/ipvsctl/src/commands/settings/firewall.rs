@@ -132,7 +132,7 @@ fn invalid_packets(rules: &Ruleset, untracked: &[&Service<'_>], keep_conntrack: 
     );
     let entry = Entry::new("invalid_packets", "invalid_packets", count(&affected), "");
     let fix = if !drop.is_firewalld {
-        exception(drop, &conditions(service).unrecognized())
+        exception(drop, &conditions(service).invalid())
     } else if affected.iter().any(|(service, _)| has_nat(service)) {
         keep_conntrack.to_owned()
     } else {

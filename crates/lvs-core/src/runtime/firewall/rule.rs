@@ -5,6 +5,9 @@ use std::net::IpAddr;
 use super::values::{Field, Value};
 use crate::addr::Prefix;
 
+/// Parts of the conditions that limit a rate.
+const LIMITS: [&str; 4] = ["--limit ", "--hashlimit-", "--hitcount", "limit rate"];
+
 /// What a rule does with a packet that it matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
@@ -119,6 +122,12 @@ impl Rule {
     /// Returns true if the rule has a condition that is not understood, and contains one of these texts.
     pub(super) fn has_unknown(&self, texts: &[&str]) -> bool {
         self.matches.contains(&Match::Unknown) && texts.iter().any(|text| self.text.contains(text))
+    }
+
+    /// Returns true for a limit on the rate of packets with certain states of connection tracking. ufw limits only its logging
+    /// with RETURN.
+    pub(super) fn limits_a_state(&self) -> bool {
+        self.tests(Field::State) && self.has_unknown(&LIMITS) && self.action != Action::Return
     }
 
     /// Returns whether an address meets the conditions on `field`.

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use super::packet::Path;
-use super::{Action, Chain, ConnectionState, Field, Inbound, Rule, Ruleset, Syntax};
+use super::{Action, Chain, ConnectionState, Inbound, Rule, Ruleset, Syntax};
 use crate::addr::Endpoint;
 use crate::ipvs::table::Protocol;
 
@@ -13,8 +13,6 @@ pub(super) const MAX_JUMP_DEPTH: usize = 16;
 const UFW_USER_CHAINS: [&str; 2] = ["ufw-user-input", "ufw6-user-input"];
 /// Chains that only the iptables backend of firewalld has: the first in versions 0 and 1, and the second in version 2.
 const FIREWALLD_CHAINS: [&str; 2] = ["INPUT_ZONES", "INPUT_POLICIES"];
-/// Parts of the conditions that limit a rate.
-const LIMITS: [&str; 4] = ["--limit ", "--hashlimit-", "--hitcount", "limit rate"];
 
 /// A firewall rule or chain policy that keeps a packet from passing unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,6 +71,21 @@ impl Ruleset {
         let (chain, outcomes) =
             chains.find(|(chain, outcomes)| outcomes.limited_by.is_some() && outcomes.may_drop_in(chain))?;
         Some(self.dropped(chain, outcomes.limited_by, outcomes))
+    }
+
+    /// Returns true if a rule may harm the later packets of a TCP connection that has passed, because they have the state NEW
+    /// but no SYN. The order of the rules is ignored, so an exception for these packets does not change the result.
+    pub fn singles_out_later_packets(&self, opening: &Inbound<'_>) -> bool {
+        let later = opening.later(ConnectionState::New);
+        self.rules().any(|rule| {
+            let [meets_opening, meets_later] =
+                [opening, &later].map(|packet| packet.matches(rule) != Some(false));
+            match rule.action {
+                _ if meets_later && rule.limits_a_state() => true,
+                Action::Accept => meets_opening && !meets_later,
+                _ => meets_later && !meets_opening,
+            }
+        })
     }
 
     /// Returns the chains that may give a service's replies another source address than the VIP.
@@ -231,7 +244,7 @@ impl<'a> Traversal<'a, '_> {
         let mut outcomes = Outcomes::default();
         for rule in chain.parsed_rules() {
             let is_match = self.packet.matches(rule);
-            if is_match.is_none() && rule.tests(Field::State) && rule.has_unknown(&LIMITS) {
+            if is_match.is_none() && rule.limits_a_state() {
                 outcomes.limited_by = Some(rule);
             }
             match &rule.action {
