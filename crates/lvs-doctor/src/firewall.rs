@@ -19,9 +19,8 @@ mod tests;
 mod traffic;
 mod ufw;
 
-use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
-use std::path;
+use std::{env, fmt, path};
 
 use anyhow::{Context, Result, bail};
 use clap::ValueEnum;
@@ -99,8 +98,9 @@ impl Request<'_> {
         Ok((site, traffic, Ruleset::parse(&listings)))
     }
 
+    /// Names this program by its path, because sudo does not search /usr/local/sbin on every system.
     fn check_command(&self) -> Result<String> {
-        let mut command = format!("lvs-doctor firewall --check {}", self.tool);
+        let mut command = format!("{} firewall --check {}", shell::path(env::current_exe()?), self.tool);
         for director in self.directors {
             command += &format!(" {director}");
         }

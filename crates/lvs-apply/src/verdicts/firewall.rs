@@ -76,7 +76,8 @@ pub(crate) fn evaluate(
 fn help(new_rules: Option<&Path>) -> String {
     let file = new_rules.map(|path| format!(" -f {}", shell::path(path))).unwrap_or_default();
     format!(
-        "remove any rule against this service, and run the script that this prints: \
+        "if only this host uses the service, add '! -i lo' to a rule that drops its port; \
+         otherwise remove any such rule, and run the script that this prints: \
          lvs-doctor firewall TOOL{file} DIRECTOR..."
     )
 }

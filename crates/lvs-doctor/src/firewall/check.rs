@@ -90,10 +90,19 @@ fn test_service(service: &Service, packets: &firewall::Service<'_>, rules: &Rule
         }
     }
 
-    if let Some(limit) = packets.miscounting_limit(rules) {
+    // The rules for a mark cannot be evaluated, so what follows them is always in doubt.
+    let is_evaluated = service.key.vip().is_some();
+    if let Some(limit) = packets.miscounting_limit(rules).filter(|_| is_evaluated) {
         outcome.failures.add(limit, format!("a limit on new connections counts every packet of {name}"));
-    } else if let Some(drop) = closed.filter(|_| !service.is_restricted && !needed.is_empty()) {
+    }
+
+    if service.is_restricted || needed.is_empty() {
+        return;
+    }
+    if let Some(drop) = closed {
         outcome.warnings.add(drop, format!("{name} stays closed to the clients that no rule admits"));
+    } else if let Some(drop) = packets.likely_obstacle(rules).filter(|_| is_evaluated) {
+        outcome.warnings.add(drop, format!("{name} stays closed, unless an earlier rule admits its clients"));
     }
 }
 

@@ -282,6 +282,17 @@ fn final_test_passes_denials_and_only_warns_of_a_closed_network() {
 }
 
 #[test]
+fn final_test_only_warns_beside_a_rule_that_it_cannot_evaluate() {
+    let rules = "*filter; -A INPUT -p tcp --sport 53 -j ACCEPT; -A INPUT -p tcp --dport 1:1023 -j DROP";
+    let (failures, warnings) = checked(WEB, rules);
+    assert!(failures.is_empty() && warnings.contains("1:1023"), "{warnings}");
+
+    let marked = "*mangle; -A PREROUTING -d 10.0.0.100 -p tcp --dport 80 -j MARK --set-mark 7; *filter; \
+                  -A INPUT -m mark --mark 7 -j ACCEPT; -A INPUT -m state --state NEW -m recent --update --hitcount 6 -j DROP";
+    assert_eq!(checked(&WEB.replace("10.0.0.100 80", "fwmark 7"), marked), (String::new(), String::new()));
+}
+
+#[test]
 fn outgoing_packets_are_admitted_only_where_they_are_filtered() {
     let has_rule = |kind: &str, saved, rule| {
         let script =

@@ -106,6 +106,13 @@ impl<'a> Service<'a> {
             .find_map(|(stage, packet)| Some((stage, rules.possible_drop(&packet.of_stranger())?)))
     }
 
+    /// Returns a rule whose conditions select the first packet of every client, and which drops it unless it never gets there.
+    pub fn likely_obstacle<'r>(&self, rules: &'r Ruleset) -> Option<Dropped<'r>> {
+        let packet = self.opening().of_stranger();
+        let selects_packet = |rule: &Rule| !rule.matches.is_empty() && packet.matches(rule) == Some(true);
+        rules.possible_drop(&packet).filter(|drop| drop.cause.is_some_and(selects_packet))
+    }
+
     /// Returns a limit on new connections that counts every packet of this service.
     pub fn miscounting_limit<'r>(&self, rules: &'r Ruleset) -> Option<Dropped<'r>> {
         rules.connection_limit(&self.data()?.of_stranger())
