@@ -229,6 +229,18 @@ pub enum Tunnel {
     },
 }
 
+impl Tunnel {
+    /// Returns the IP protocol of the packets that carry those of the family `inner`, and their UDP port if they have one.
+    pub fn outer_header(self, inner: Family) -> (u8, Option<u16>) {
+        match self {
+            Self::Ipip if inner == Family::Inet => (4, None),
+            Self::Ipip => (41, None),
+            Self::Gre { .. } => (47, None),
+            Self::Gue { port, .. } => (17, Some(port)),
+        }
+    }
+}
+
 /// How packets reach a real server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

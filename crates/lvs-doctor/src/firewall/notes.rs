@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use lvs_core::addr::Family;
-use lvs_core::ipvs::table::{Forward, ServiceKey, Table, Tunnel};
+use lvs_core::ipvs::table::{Forward, ServiceKey, Table};
 
 use super::Tool;
 use super::site::Site;
@@ -69,11 +68,9 @@ fn real_server_traffic(table: &Table) -> BTreeSet<String> {
             });
 
             let Forward::Tunnel(tunnel) = server.forward else { continue };
-            let is_ipv6 = key.family() == Family::Inet6;
-            traffic.insert(match tunnel {
-                Tunnel::Ipip => format!("IP protocol {} from the directors", if is_ipv6 { 41 } else { 4 }),
-                Tunnel::Gue { port, .. } => format!("UDP port {port} from the directors"),
-                Tunnel::Gre { .. } => "IP protocol 47 from the directors".to_owned(),
+            traffic.insert(match tunnel.outer_header(key.family()) {
+                (_, Some(port)) => format!("UDP port {port} from the directors"),
+                (protocol, None) => format!("IP protocol {protocol} from the directors"),
             });
         }
     }

@@ -5,14 +5,11 @@ use std::fmt::Display;
 use std::net::IpAddr;
 
 use lvs_core::addr::{Endpoint, Family};
-use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey, Tunnel};
+use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey};
 use lvs_core::runtime::firewall::{Chain, Position, Ruleset, end_of_specific_rules};
 use lvs_protocol::firewall_rules::Conditions;
 
 use super::traffic::{IPIP, Message, Traffic};
-
-const IPV6_IN_IP: u8 = 41;
-const GRE: u8 = 47;
 
 /// The purpose of a rule, which decides its place among the administrator's rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -143,12 +140,10 @@ fn outgoing(traffic: &Traffic) -> BTreeSet<(Family, Conditions)> {
 /// Selects the packets that IPVS sends to a real server.
 fn forwarded(key: ServiceKey, server: Endpoint, forward: Forward) -> (Family, Conditions) {
     let packets = match (forward, key) {
-        (Forward::Tunnel(Tunnel::Ipip), _) if key.family() == Family::Inet => {
-            of_message(Message::Protocol(IPIP))
-        }
-        (Forward::Tunnel(Tunnel::Ipip), _) => of_message(Message::Protocol(IPV6_IN_IP)),
-        (Forward::Tunnel(Tunnel::Gre { .. }), _) => of_message(Message::Protocol(GRE)),
-        (Forward::Tunnel(Tunnel::Gue { port, .. }), _) => Conditions::port(Protocol::Udp, port),
+        (Forward::Tunnel(tunnel), _) => match tunnel.outer_header(key.family()) {
+            (_, Some(port)) => Conditions::port(Protocol::Udp, port),
+            (protocol, None) => of_message(Message::Protocol(protocol)),
+        },
         (Forward::Masq, ServiceKey::Addr { protocol, .. }) => Conditions::port(protocol, server.port),
         _ => return (key.family(), of_service(key)),
     };

@@ -8,11 +8,7 @@ use std::mem::discriminant;
 
 use super::{ConnectionState, Dropped, Field, Inbound, Rule, Ruleset};
 use crate::addr::{Endpoint, Family};
-use crate::ipvs::table::{Forward, Protocol, Tunnel};
-
-const IPV4_IN_IP: u8 = 4;
-const IPV6_IN_IP: u8 = 41;
-const GRE: u8 = 47;
+use crate::ipvs::table::{Forward, Protocol};
 
 /// The part that a packet plays for a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,17 +129,13 @@ impl<'a> Service<'a> {
 
     /// Returns the packet that IPVS makes of a client's.
     fn outgoing(&self, packet: Inbound<'a>, server: Endpoint, forward: Forward) -> Inbound<'a> {
-        let outer = |protocol| Inbound::new(None, Family::of(server.addr), protocol).to(server.addr);
         let packet = Inbound { interface: None, ..packet };
         let packet = match forward {
             Forward::Masq if server.port == 0 => packet.to(server.addr),
             Forward::Masq => packet.to(server.addr).port(server.port),
-            Forward::Tunnel(Tunnel::Ipip) => {
-                outer(if self.vip.addr.is_ipv4() { IPV4_IN_IP } else { IPV6_IN_IP })
-            }
-            Forward::Tunnel(Tunnel::Gre { .. }) => outer(GRE),
-            Forward::Tunnel(Tunnel::Gue { port, .. }) => {
-                Inbound::opening(None, Protocol::Udp, Endpoint::new(server.addr, port))
+            Forward::Tunnel(tunnel) => {
+                let (protocol, port) = tunnel.outer_header(Family::of(self.vip.addr));
+                Inbound { port, ..Inbound::new(None, Family::of(server.addr), protocol).to(server.addr) }
             }
             Forward::Route | Forward::Local | Forward::Bypass => packet,
         };
