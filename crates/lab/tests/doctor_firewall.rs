@@ -315,7 +315,7 @@ fn denied_client_stays_out_with_sloppy_tcp() {
 #[test]
 fn clients_show_what_an_unreadable_rule_does() {
     let cluster = DoctorCluster::start(Topology::Direct, USE_LEGACY);
-    let _client = cluster.host("router").spawn(&format!("lab client {WEB} --rate 2"));
+    let _client = cluster.host("router").spawn(&format!("lab client {WEB} --rate 10"));
     // The doctor does not interpret a packet's mark.
     for (rule, effect) in
         [("INPUT -p tcp --dport 80 ! --syn", "after the first"), ("OUTPUT -d 10.0.0.100", "outgoing")]

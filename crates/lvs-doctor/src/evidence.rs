@@ -5,7 +5,6 @@ mod ipvs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::{Check, Command, Instance, Notify, VirtualServer};
@@ -14,7 +13,7 @@ use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::runtime::firewall::{Field, Rule, Ruleset};
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::NotifyFailure;
-use lvs_core::sys::ethernet::capture::Packet;
+use lvs_core::sys::ethernet::capture::Record;
 use lvs_core::sys::kernel_version::KernelVersion;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_protocol::checksums::Checksum;
@@ -55,8 +54,8 @@ pub(crate) struct Evidence {
     pub ipvs: Ipvs,
     pub probes: Probes,
     pub rules: Observed<Ruleset>,
-    /// The packets of half-open connections and of an unconfirmed connection sync.
-    pub capture: Capture,
+    /// The packets of half-open connections and of an unconfirmed sync, from just before the last sample of the connections.
+    pub capture: Record,
     pub sockets: Observed<Sockets>,
     /// The result of `rs-prep check`.
     pub real_server: Observed<CheckReport<Finding>>,
@@ -111,13 +110,6 @@ impl Evidence {
         let configured = self.config.summary.services.values().filter_map(|service| service.vip);
         configured.chain(self.ipvs.services().iter().flat_map(|service| self.vips_of(service))).collect()
     }
-}
-
-/// All packets for some destinations, which were recorded just before the last sample of the connections.
-#[derive(Debug, Default)]
-pub(crate) struct Capture {
-    pub packets: Vec<Packet>,
-    pub duration: Duration,
 }
 
 #[derive(Debug, Default)]

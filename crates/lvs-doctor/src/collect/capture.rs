@@ -4,18 +4,18 @@ use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::sys::clock;
-use lvs_core::sys::ethernet::capture;
+use lvs_core::sys::ethernet::capture::{self, Record};
 use lvs_core::time::Time;
 use lvs_protocol::vrrpd::SyncState;
 
 use crate::config_summary::sync_destination;
-use crate::evidence::{Capture, Evidence, VrrpStatus};
+use crate::evidence::{Evidence, VrrpStatus};
 
-/// A new client repeats a lost packet within this time.
-const CLIENT_TIME: Duration = Duration::from_secs(2);
+/// A new client repeats a lost packet within this time. It exceeds 2 s, because the age of a connection is rounded up.
+const CLIENT_TIME: Duration = Duration::from_millis(2100);
 
 /// Records until `next_sample`, or longer for the sake of stalled clients, but never beyond `limit`.
-pub(super) fn run(evidence: &Evidence, next_sample: Time, limit: Time) -> Capture {
+pub(super) fn run(evidence: &Evidence, next_sample: Time, limit: Time) -> Record {
     let (start, stalled) = (clock::now(), evidence.ipvs.stalled_destinations());
     let end = if stalled.is_empty() { next_sample } else { next_sample.max(start + CLIENT_TIME) }.min(limit);
 
@@ -29,12 +29,11 @@ pub(super) fn run(evidence: &Evidence, next_sample: Time, limit: Time) -> Captur
     }
     destinations.extend(stalled);
     if destinations.is_empty() {
-        return Capture::default();
+        return Record::default();
     }
 
     // Without a record, the diagnosis rests on the rules and the connection table.
-    let packets = capture::record(&destinations, end).unwrap_or_default();
-    Capture { packets, duration: end.since(start) }
+    capture::record(&destinations, end).unwrap_or_default()
 }
 
 pub(super) fn is_sync_unconfirmed(status: &VrrpStatus) -> bool {

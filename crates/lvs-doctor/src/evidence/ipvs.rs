@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::sync::OnceLock;
 
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::Stats;
@@ -35,8 +34,6 @@ pub(crate) struct Ipvs {
     /// Samples of the connection table, from before and after the probes.
     pub earlier_connections: Observed<Vec<Entry>>,
     pub connections: Observed<Vec<Entry>>,
-    /// The addresses of the NAT real servers in `table`, once they are needed.
-    nat_servers: OnceLock<BTreeSet<IpAddr>>,
 }
 
 impl Ipvs {
@@ -48,26 +45,20 @@ impl Ipvs {
         self.table.get().map(|table| table.timeouts).unwrap_or_default()
     }
 
-    /// Returns the seconds since the last packet of a TCP connection, if its handshake has completed.
+    /// Returns the seconds since the last packet of a TCP connection that is past its handshake.
     pub(crate) fn success_age(&self, entry: &Entry) -> Option<u64> {
         let timeout = match entry.state.as_str() {
             "ESTABLISHED" => self.timeouts().tcp,
             "FIN_WAIT" => self.timeouts().tcp_fin,
-            "TIME_WAIT" if !self.was_abandoned(entry) => TIME_WAIT_TIMEOUT,
+            "TIME_WAIT" => TIME_WAIT_TIMEOUT,
             _ => return None,
         };
         timeout.checked_sub(entry.expires)
     }
 
-    /// Returns true for an entry in TIME_WAIT whose replies bypass the director. Only a FIN in the middle of the handshake
-    /// leads there; that of an established connection leads to FIN_WAIT.
-    fn was_abandoned(&self, entry: &Entry) -> bool {
-        !self.nat_servers.get_or_init(|| self.find_nat_servers()).contains(&entry.server.addr)
-    }
-
-    fn find_nat_servers(&self) -> BTreeSet<IpAddr> {
-        let servers = self.services().iter().flat_map(|service| &service.servers);
-        servers.filter(|server| server.is_nat()).map(|server| server.address).collect()
+    /// Returns true if an entry proves that a client is served. A client that gives up its handshake also leaves TIME_WAIT.
+    pub(crate) fn is_recent_success(&self, entry: &Entry) -> bool {
+        entry.state != "TIME_WAIT" && self.success_age(entry).is_some_and(|age| age <= MAX_SUCCESS_AGE)
     }
 
     /// Returns the destinations that had half-open connections before the probes, and no recent complete one.
@@ -76,7 +67,7 @@ impl Ipvs {
         for entry in self.earlier_connections.items() {
             if entry.state == "SYN_RECV" {
                 half_open.insert(entry.vip);
-            } else if self.success_age(entry).is_some_and(|age| age <= MAX_SUCCESS_AGE) {
+            } else if self.is_recent_success(entry) {
                 served.insert(entry.vip);
             }
         }

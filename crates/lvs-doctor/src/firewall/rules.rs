@@ -128,8 +128,8 @@ fn outgoing(traffic: &Traffic) -> BTreeSet<(Family, Conditions)> {
     }
 
     for service in &traffic.services {
-        rules
-            .extend(service.servers.iter().map(|&(server, forward)| forwarded(service.key, server, forward)));
+        let remote = service.servers.iter().filter(|(_, forward)| *forward != Forward::Local);
+        rules.extend(remote.map(|&(server, forward)| forwarded(service.key, server, forward)));
     }
     for &vip in &traffic.balanced_vips {
         rules.insert((Family::of(vip), to(vip).and(&Conditions::too_big(Family::of(vip)))));

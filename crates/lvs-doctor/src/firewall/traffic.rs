@@ -6,6 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use anyhow::{Result, bail};
 use lvs_core::addr::{Endpoint, Family, Prefix};
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey};
+use lvs_core::runtime::firewall;
 
 use super::site::{Router, Site};
 use crate::config_summary::sync_destination;
@@ -28,7 +29,6 @@ pub(super) enum Message {
 #[derive(Clone, Debug)]
 pub(super) struct Service {
     pub key: ServiceKey,
-    /// The real servers on other hosts.
     pub servers: Vec<(Endpoint, Forward)>,
     /// True if all replies pass the director, so that connection tracking can follow the connections.
     pub is_nat: bool,
@@ -70,8 +70,10 @@ impl Traffic {
 
         for (key, entry) in &site.table.services {
             let is_nat = entry.servers.values().all(|server| server.forward == Forward::Masq);
-            let remote = entry.servers.iter().filter(|(at, _)| !at.addr.is_loopback() && !site.has(at.addr));
-            let servers = remote.map(|(at, server)| (*at, server.forward)).collect();
+            let servers = entry.servers.iter();
+            let servers = servers
+                .map(|(at, server)| firewall::Service::server(*at, server.forward, |addr| site.has(addr)))
+                .collect();
             traffic.services.push(Service {
                 key: *key,
                 servers,

@@ -73,13 +73,9 @@ fn services(table: &Table, host: &Host) -> Vec<Service<'static>> {
     let mut services = Vec::new();
     for (key, entry) in &table.services {
         let ServiceKey::Addr { protocol, vip } = *key else { continue };
-        let remote = entry
-            .servers
-            .iter()
-            .filter(|(at, _)| !at.addr.is_loopback() && !host.addresses.contains(&at.addr));
-        let servers = remote
-            .filter(|(_, server)| server.weight > 0)
-            .map(|(at, server)| (*at, server.forward))
+        let active = entry.servers.iter().filter(|(_, server)| server.weight > 0);
+        let servers = active
+            .map(|(at, server)| Service::server(*at, server.forward, |addr| host.addresses.contains(&addr)))
             .collect();
         services.push(Service {
             interface: None,

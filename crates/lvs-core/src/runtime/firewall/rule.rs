@@ -160,6 +160,11 @@ impl Rule {
         self.selected(field).iter().filter_map(Value::first_number).collect()
     }
 
+    /// Returns true if the rule selects this destination port by itself, rather than as part of a range.
+    pub(super) fn names_port(&self, port: u16) -> bool {
+        self.selected(Field::Port).contains(&Value::Numbers(port..=port))
+    }
+
     /// Returns true for an SNAT rule that is not limited to certain source networks, as those for containers are.
     pub fn masquerades_any_source(&self) -> bool {
         let is_unlimited =

@@ -5,6 +5,7 @@
 
 use std::fmt;
 use std::mem::discriminant;
+use std::net::IpAddr;
 
 use super::{ConnectionState, Dropped, Field, Inbound, Rule, Ruleset};
 use crate::addr::{Endpoint, Family};
@@ -44,13 +45,18 @@ pub struct Service<'a> {
     pub protocol: Protocol,
     /// The address. Port 0 stands for any port.
     pub vip: Endpoint,
-    /// The real servers on other hosts that get clients.
+    /// The real servers that get clients. Those on this host have the method [`Forward::Local`].
     pub servers: Vec<(Endpoint, Forward)>,
     /// True if `net.ipv4.vs.conntrack` is on.
     pub keeps_conntrack: bool,
 }
 
 impl<'a> Service<'a> {
+    /// Describes a real server. `is_own` tells whether this host has an address, to which IPVS delivers locally with any method.
+    pub fn server(at: Endpoint, forward: Forward, is_own: impl Fn(IpAddr) -> bool) -> (Endpoint, Forward) {
+        (at, if at.addr.is_loopback() || is_own(at.addr) { Forward::Local } else { forward })
+    }
+
     /// Returns the first packet of a client.
     pub fn opening(&self) -> Inbound<'a> {
         Inbound::opening(self.interface, self.protocol, self.vip)
@@ -71,7 +77,7 @@ impl<'a> Service<'a> {
             if self.keeps_conntrack { rules.after_notrack(&opening).is_untracked } else { Some(true) };
         let mut methods = Vec::new();
         // One server stands for all with its method. A rule against another would fail its health checks too.
-        for &(server, forward) in &self.servers {
+        for &(server, forward) in self.servers.iter().filter(|(_, forward)| *forward != Forward::Local) {
             if !methods.contains(&discriminant(&forward)) {
                 methods.push(discriminant(&forward));
                 for packet in [opening].into_iter().chain(data) {
@@ -116,9 +122,10 @@ impl<'a> Service<'a> {
 
     /// Returns a later packet of a client, unless connection tracking recognizes it as such.
     fn data(&self) -> Option<Inbound<'a>> {
-        let is_nat = self.servers.iter().all(|(_, forward)| *forward == Forward::Masq);
+        let sees_replies =
+            self.servers.iter().all(|(_, forward)| matches!(forward, Forward::Masq | Forward::Local));
         let state = match self.protocol {
-            _ if self.servers.is_empty() || self.keeps_conntrack && is_nat => return None,
+            _ if self.servers.is_empty() || self.keeps_conntrack && sees_replies => return None,
             Protocol::Udp => return None,
             // Connection tracking takes a TCP connection up in its middle, unless it has seen the SYN and no reply.
             Protocol::Tcp if !self.keeps_conntrack => ConnectionState::New,
@@ -149,7 +156,9 @@ impl<'a> Service<'a> {
         // A rule for another interface leaves the result for this packet unknown.
         let elsewhere = Inbound { interface: None, ..remote };
         let sets_lo_apart = |rule: &Rule| {
-            (rule.tests(Field::Port) || rule.tests(Field::Destination))
+            let names_vip =
+                !rule.tests(Field::Port) && rule.addresses(Field::Destination).contains(&self.vip.addr);
+            (names_vip || rule.names_port(self.vip.port))
                 && local.matches(rule).zip(elsewhere.matches(rule)).is_some_and(|(one, other)| one != other)
         };
         let is_apart = self.vip.addr.is_loopback() || rules.rules().any(sets_lo_apart);

@@ -385,6 +385,7 @@ fn service_that_only_this_host_may_use_has_no_obstacle() {
         ("iifname \"lo\" tcp dport 80 accept", false),
         ("iifname != \"lo\" tcp dport 80 drop\naccept", false),
         ("iifname \"lo\" accept", true),
+        ("iifname != \"lo\" tcp dport 80-1023 drop\naccept", true),
         ("iifname \"lo\" tcp dport 81 accept", true),
     ] {
         assert_eq!(service.obstacle(&input_chain("drop", rule)).is_some(), has_obstacle, "{rule}");

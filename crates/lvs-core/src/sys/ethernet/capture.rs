@@ -4,6 +4,7 @@
 use std::io;
 use std::net::IpAddr;
 use std::os::fd::AsRawFd;
+use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::libc;
@@ -52,11 +53,21 @@ impl Packet {
     }
 }
 
-/// Returns all packets for `destinations` from now until `end`.
+/// The packets for some destinations.
+#[derive(Debug, Default)]
+pub struct Record {
+    /// The packets in their order.
+    pub packets: Vec<Packet>,
+    /// The time until its end for which the record lacks no packet. It is zero if there were too many.
+    pub complete_for: Duration,
+}
+
+/// Records the packets for `destinations` from now until `end`.
 ///
 /// # Errors
-/// CAP_NET_RAW or CAP_NET_ADMIN is missing, or there are too many packets for a complete record.
-pub fn record(destinations: &[Endpoint], end: Time) -> io::Result<Vec<Packet>> {
+/// CAP_NET_RAW or CAP_NET_ADMIN is missing.
+pub fn record(destinations: &[Endpoint], end: Time) -> io::Result<Record> {
+    let duration = end.since(clock::now());
     let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
     // With protocol 0, nothing is received before the filter is attached. A datagram socket omits the link's header.
     let socket = Socket::from(socket(AddressFamily::Packet, SockType::Datagram, flags, None)?);
@@ -71,7 +82,9 @@ pub fn record(destinations: &[Endpoint], end: Time) -> io::Result<Vec<Packet>> {
     for _ in 0..MAX_PACKETS {
         let (length, link) = loop {
             match recvfrom::<LinkAddr>(socket.as_raw_fd(), &mut buffer) {
-                Err(Errno::EAGAIN) if clock::now() >= end => return Ok(packets),
+                Err(Errno::EAGAIN) if clock::now() >= end => {
+                    return Ok(Record { packets, complete_for: duration });
+                }
                 Err(Errno::EAGAIN) => poll.wait(Some(end), &mut events)?,
                 received => break received?,
             }
@@ -82,7 +95,7 @@ pub fn record(destinations: &[Endpoint], end: Time) -> io::Result<Vec<Packet>> {
             packets.extend(packet.filter(|packet| destinations.contains(&packet.to)));
         }
     }
-    Err(io::Error::other("too many packets"))
+    Ok(Record { packets, complete_for: Duration::ZERO })
 }
 
 fn parse(bytes: &[u8], is_outgoing: bool) -> Option<Packet> {

@@ -84,6 +84,9 @@ impl<'a> VirtualService<'a> {
         let servers = table.servers.iter().filter(|server| server.weight > 0).collect();
         let (clients, inside) = Traffic::of(&evidence.ipvs, &evidence.network, table);
         let firewall = OwnFirewall::new(evidence, table);
+        // A client that gives up its handshake leaves TIME_WAIT. Otherwise, only a connection with NAT ends that way.
+        let is_time_wait_normal = table.servers.iter().any(TableServer::is_nat) && !firewall.may_drop_data();
+        let clients = clients.only(|entry| entry.state != "TIME_WAIT" || is_time_wait_normal);
         Self {
             evidence,
             table,
