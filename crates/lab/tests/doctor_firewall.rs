@@ -365,8 +365,6 @@ fn director_names_its_own_rule_against_a_replaced_peer() {
         (host, daemons)
     });
     wait_for_report(&directors[0].0, "its own firewall", |report| {
-        report["problems"]
-            .to_string()
-            .contains("this host's firewall drops the packets that the director 10.0.0.101")
+        report.to_string().contains("this host's firewall drops the messages of 10.0.0.101")
     });
 }

@@ -30,7 +30,7 @@ use lvs_protocol::vrrpd::{Router, State};
 use serde::Deserialize;
 
 pub(crate) use self::ipvs::{Ipvs, MAX_SUCCESS_AGE, Table, TableServer, TableService};
-use crate::config_summary::ConfigSummary;
+use crate::config_summary::{ConfigSummary, sync_destination};
 use crate::observe::ipvsadm_service::IpvsadmService;
 use crate::observe::layout::Layout;
 use crate::observe::network::Network;
@@ -231,6 +231,11 @@ impl Configuration {
     pub(crate) fn peers_of(&self, name: &str) -> BTreeSet<IpAddr> {
         let instance = self.summary.instances.iter().find(|instance| instance.name == name);
         instance.map(|instance| instance.peers.clone()).unwrap_or_default()
+    }
+
+    /// Returns the multicast group and the port of connection sync.
+    pub(crate) fn sync_destination(&self) -> Endpoint {
+        sync_destination(self.model.get().and_then(|model| model.global.sync_daemon.as_ref()))
     }
 
     /// Returns the notify scripts of all instances and sync groups.

@@ -8,7 +8,6 @@ use lvs_core::sys::ethernet::capture::{self, Record};
 use lvs_core::time::Time;
 use lvs_protocol::vrrpd::SyncState;
 
-use crate::config_summary::sync_destination;
 use crate::evidence::{Evidence, VrrpStatus};
 
 /// A new client repeats a lost packet within this time. It exceeds 2 s, because the age of a connection is rounded up.
@@ -21,8 +20,7 @@ pub(super) fn run(evidence: &Evidence, next_sample: Time, limit: Time) -> Record
 
     let mut destinations = Vec::new();
     if evidence.daemons.vrrp_before.as_ref().is_some_and(is_sync_unconfirmed) {
-        let group =
-            sync_destination(evidence.config.model.get().and_then(|model| model.global.sync_daemon.as_ref()));
+        let group = evidence.config.sync_destination();
         destinations.push(group);
         let sources = evidence.daemons.instances().iter().filter_map(|instance| instance.source);
         destinations.extend(sources.map(|own| Endpoint::new(own, group.port)));

@@ -1,6 +1,7 @@
 //! Diagnoses connection sync, and decides whether open connections would survive a crash or a planned failover.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::Protocol;
@@ -40,12 +41,17 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
         return;
     };
     let Some(sync) = &status.connection_sync else { return };
-    let cause = format!("connection sync: {}", sync.detail);
+    let mut cause = format!("connection sync: {}", sync.detail);
     if sync.state == SyncState::Down {
         let (_, fix) = fixes::dead_link(&evidence.network, &sync.interface);
         found.add(Warning, Code::SyncDown, "lvs_sync_daemon", &cause, &fix);
     } else if sync.state == SyncState::Unconfirmed && !evidence.daemons.is_failing_over() {
-        let fix = "on the other director: lvs-doctor  # the network must pass the sync port, UDP 8848";
+        let mut fix =
+            "on the other director: lvs-doctor  # the network must pass the sync port, UDP 8848".to_owned();
+        if let Some((sender, drop)) = ignored_sender(evidence, &sync.interface) {
+            cause += &format!("; this host's firewall drops the messages of {sender} ({})", drop.rule);
+            fix = format!("{}, if {sender} is one of your directors", opening_hint(&drop));
+        }
         // With --vip, a single director or one beside keepalived has sync without having asked for it.
         let is_default = status.safeguards.contains(&SafeguardKind::SyncConnections.active());
         let severity = if is_default && !sync.has_had_peer { Note } else { Warning };
@@ -55,13 +61,13 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
                 Code::SyncUnconfirmed,
                 "lvs_sync_daemon",
                 &format!("{NO_SUCCESSOR}; {cause}"),
-                fix,
+                &fix,
             );
             found.set_last_effect(
                 "if this director fails, the service may stop, or lose its open connections",
             );
         } else {
-            found.add(severity, Code::SyncUnconfirmed, "lvs_sync_daemon", &cause, fix);
+            found.add(severity, Code::SyncUnconfirmed, "lvs_sync_daemon", &cause, &fix);
         }
     }
 }
@@ -121,36 +127,26 @@ pub(in crate::diagnose) fn unless_in_doubt(
 
 /// Returns the firewall rule that keeps the directors from exchanging their connections, with a description.
 fn blocked_handover(evidence: &Evidence) -> Option<(String, Dropped<'_>)> {
-    let (status, rules) = (evidence.daemons.vrrp.get()?, evidence.rules.get()?);
-    let handover = status.handover.as_ref().filter(|handover| {
-        handover.state != HandoverState::Off && handover.cause.as_deref() != Some("local_servers")
-    });
-    if let Some(handover) = handover {
-        let to = Endpoint::new(handover.group, handover.port);
-        if let Some(drop) = rules.drops(&Inbound::opening(Some(&handover.interface), Protocol::Udp, to)).pop()
-        {
-            return Some((
-                format!("the firewall drops UDP port {}, over which connections are handed over", to.port),
-                drop,
-            ));
-        }
+    let handover = evidence.daemons.vrrp.get()?.handover.as_ref()?;
+    if handover.state == HandoverState::Off || handover.cause.as_deref() == Some("local_servers") {
+        return None;
     }
+    let to = Endpoint::new(handover.group, handover.port);
+    let packet = Inbound::opening(Some(&handover.interface), Protocol::Udp, to);
+    let cause = format!("the firewall drops UDP port {}, over which connections are handed over", to.port);
+    Some((cause, evidence.rules.get()?.drops(&packet).pop()?))
+}
 
-    // The rules may admit only the former directors. Another cluster may use the same port, so this takes a missing peer.
-    let sync = status.connection_sync.as_ref().filter(|sync| sync.state == SyncState::Unconfirmed)?;
-    let datagrams =
-        evidence.capture.packets.iter().filter(|packet| packet.tcp_flags.is_none() && !packet.is_outgoing);
-    let flows: BTreeSet<_> = datagrams.map(|packet| (packet.from.addr, packet.to)).collect();
+/// Returns a host whose sync messages arrive, with the rule that drops them. The rules may admit only a former director,
+/// but the host may also belong to another cluster.
+fn ignored_sender<'a>(evidence: &'a Evidence, interface: &str) -> Option<(IpAddr, Dropped<'a>)> {
+    let (rules, port) = (evidence.rules.get()?, evidence.config.sync_destination().port);
+    let messages =
+        evidence.capture.packets.iter().filter(|packet| packet.tcp_flags.is_none() && packet.to.port == port);
+    let flows: BTreeSet<_> = messages.map(|packet| (packet.from.addr, packet.to)).collect();
     flows.into_iter().filter(|(from, _)| !evidence.network.has(*from)).find_map(|(from, to)| {
-        let drop =
-            rules.drops(&Inbound::opening(Some(&sync.interface), Protocol::Udp, to).source(from)).pop()?;
-        Some((
-            format!(
-                "this host's firewall drops the packets that the director {from} sends to UDP port {}",
-                to.port
-            ),
-            drop,
-        ))
+        let packet = Inbound::opening(Some(interface), Protocol::Udp, to).source(from);
+        Some((from, rules.drops(&packet).pop()?))
     })
 }
 
