@@ -198,9 +198,8 @@ fn service(key: &ServiceKey, ServiceEntry { service, servers }: &ServiceEntry) -
 }
 
 fn sync(daemon: &SyncDaemon) -> Keywords {
-    let port = if *daemon.port == 0 { 8848 } else { *daemon.port };
-    let group = daemon.group.as_ref().map_or("224.0.0.81".to_owned(), |group| group.value.to_string());
-    keywords([("id", daemon.id.value.to_string()), ("port", port.to_string()), ("group", group)])
+    let Endpoint { addr: group, port } = sync_destination(Some(daemon));
+    keywords([("id", daemon.id.value.to_string()), ("port", port.to_string()), ("group", group.to_string())])
 }
 
 /// Returns the multicast group and the port of connection sync.
