@@ -314,13 +314,13 @@ fn denied_client_stays_out_with_sloppy_tcp() {
 
 #[test]
 fn clients_show_what_an_unreadable_rule_does() {
-    let cluster = DoctorCluster::start(Topology::Direct, USE_LEGACY);
-    let _client = cluster.host("router").spawn(&format!("lab client {WEB} --rate 10"));
     // The doctor does not interpret a packet's mark.
     for (rule, effect) in
         [("INPUT -p tcp --dport 80 ! --syn", "after the first"), ("OUTPUT -d 10.0.0.100", "outgoing")]
     {
-        cluster.sh("d1", &format!("iptables -F; iptables -A {rule} -m mark --mark 0 -j DROP"));
+        let cluster = DoctorCluster::start(Topology::Direct, USE_LEGACY);
+        cluster.sh("d1", &format!("iptables -A {rule} -m mark --mark 0 -j DROP"));
+        let _client = cluster.host("router").spawn(&format!("lab client {WEB} --rate 10"));
         wait_for_report(cluster.host("d1"), effect, |report| {
             let cause = report["problems"][0]["cause"].as_str().unwrap_or_default();
             report["services"][0]["verdict"] == "failing"
@@ -344,6 +344,8 @@ while True:
     cluster.sh("d1", &format!("{}\n{OPEN}", drop_by_default()));
     assert_healthy(master, &[]);
 
+    // The flood's segments have no checksum.
+    master.ok("sysctl -w net.netfilter.nf_conntrack_checksum=0");
     let _flood = cluster.host("router").spawn(&["python3", "-c", FLOOD]);
     wait_for_report(master, "the stalled handshakes", |report| {
         assert_eq!(report["status"], "healthy", "{report}");
@@ -354,9 +356,12 @@ while True:
 #[test]
 fn director_names_its_own_rule_against_a_replaced_peer() {
     let lab = Lab::new();
+    let server = lab.host("r11", &["10.0.0.11/24"]);
+    server.ok("rs-prep up 10.0.0.111");
+    let _program = server.serve("lab server web 443");
     let directors = [("100", "102"), ("101", "100")].map(|(last, peer)| {
         let host = lab.host(last, &[&format!("10.0.0.{last}/24")]);
-        host.write("/run/rules", "-A -t 10.0.0.111:443\n");
+        host.write("/run/rules", "-A -t 10.0.0.111:443\n-a -t 10.0.0.111:443 -r 10.0.0.11 -g\n");
         units::write_options(&host, "--rules /run/rules", "--interface ens192 --vrid 51 --vip 10.0.0.111");
         let open = format!("lvs-doctor firewall iptables 10.0.0.{last} 10.0.0.{peer} | sh");
         host.ok(&["sh", "-ec", &format!("{}\n{open}", drop_by_default())]);

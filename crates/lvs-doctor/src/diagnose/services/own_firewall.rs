@@ -91,9 +91,10 @@ impl<'a> OwnFirewall<'a> {
 
     /// Returns a half-open connection of which this host has certainly lost a packet.
     fn lost_packet<'t>(&self, clients: &Traffic<'t>) -> Option<(Stage, &'t Entry)> {
-        let Evidence { capture, ipvs, .. } = self.evidence;
+        let Evidence { capture, ipvs, network, .. } = self.evidence;
         let (mut last_arrived, mut forwarded) = (HashMap::new(), BTreeSet::new());
-        for packet in &capture.packets {
+        // The health checks send their own SYNs for the VIP, past the firewall.
+        for packet in capture.packets.iter().filter(|packet| !network.has(packet.from.addr)) {
             if packet.is_outgoing {
                 forwarded.insert(packet.to);
             } else {
