@@ -30,6 +30,16 @@ fn compare_with_settling_all(text: &str, steps: Vec<Step>, options: &Options) ->
     Ok(())
 }
 
+#[test]
+fn slow_last_server_that_then_refuses_is_settled_at_once() {
+    let text = service("10.0.0.100 80", "", &[server("10.0.0.1 80", "")]);
+    let outcomes = [pass(), Outcome::Fail(Reason::SlowPage), Outcome::Fail(Reason::Refused)];
+    let steps = outcomes.into_iter().map(|outcome| Step::Outcome(0, outcome)).chain([Step::Wait]);
+    let options = Options { keeps_last_server: true, fail_open: FailOpen::On, ..Options::default() };
+
+    compare_with_settling_all(&text, steps.collect(), &options).unwrap();
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Default::default() })]
 
