@@ -19,6 +19,7 @@ mod safeguards;
 mod save;
 mod service_settings;
 mod site;
+mod smtp;
 mod stopped_daemon;
 mod suspect_after;
 mod vip_probes;

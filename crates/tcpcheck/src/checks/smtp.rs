@@ -14,6 +14,7 @@ use crate::checks::read_available::read_available;
 
 /// The maximum size of a reply. RFC 5321 section 4.5.3.1.5 allows 512 bytes per line.
 const MAX_REPLY_BYTES: usize = 16 * 1024;
+const QUIT: &str = "QUIT\r\n";
 
 /// The parameters of an SMTP_CHECK.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -22,6 +23,8 @@ pub struct SmtpCheck {
     pub dial: Dial,
     /// The name to send with HELO. The default is the host name, if that is fully qualified.
     pub helo: Option<String>,
+    /// True if each reply gets the whole timeout, as in keepalived. Otherwise, the timeout limits the attempt.
+    pub has_timeout_per_reply: bool,
 }
 
 /// Why an SMTP_CHECK fails although the connection was established.
@@ -75,7 +78,7 @@ impl SmtpSession {
     pub(crate) fn ready(&mut self, elapsed: Duration) -> Progress {
         let before = self.awaits;
         match self.advance() {
-            Ok(None) if self.awaits != before => Progress::RestartTimeout,
+            Ok(None) if self.awaits != before && self.smtp.has_timeout_per_reply => Progress::RestartTimeout,
             Ok(None) => Progress::Wait,
             Ok(Some(Ok(()))) => Progress::Done(Outcome::pass(elapsed)),
             Ok(Some(Err(why))) => Progress::Done(Outcome::Fail(Reason::Answer(why.to_string()))),
@@ -94,6 +97,9 @@ impl SmtpSession {
                 Err(why) => return Ok(Some(Err(why))),
             };
             if let Err(why) = self.awaits.validate(&reply) {
+                // Even a server that refuses its service waits for this (RFC 5321 section 3.1). Nothing that it does
+                // afterwards changes the result.
+                let _ = self.stream.write_all(QUIT.as_bytes());
                 return Ok(Some(Err(why)));
             }
             let length = reply.length;
@@ -103,7 +109,7 @@ impl SmtpSession {
                     let name = self.smtp.helo.clone().unwrap_or_else(|| default_helo(host_name()));
                     (format!("HELO {name}\r\n"), Awaited::Helo)
                 }
-                Awaited::Helo => ("QUIT\r\n".to_owned(), Awaited::Quit),
+                Awaited::Helo => (QUIT.to_owned(), Awaited::Quit),
                 Awaited::Quit => return Ok(Some(Ok(()))),
             };
             self.awaits = next;

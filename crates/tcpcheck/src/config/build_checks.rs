@@ -199,7 +199,8 @@ fn task<T: Deref<Target = Tls>>(
         CheckKind::Udp(udp) => Ok(Task::Udp(Arc::new(UdpCheck::new(dial(check, options), udp)))),
         CheckKind::Smtp(helo) => {
             let helo = helo.as_ref().or(config.global.mail.helo.as_ref()).map(|name| name.value.clone());
-            Ok(Task::Smtp(Arc::new(SmtpCheck { dial: dial(check, options), helo })))
+            let has_timeout_per_reply = options.timings.is_none();
+            Ok(Task::Smtp(Arc::new(SmtpCheck { dial: dial(check, options), helo, has_timeout_per_reply })))
         }
         CheckKind::Dns(dns) => Ok(Task::Dns(Arc::new(DnsCheck::new(dial(check, options), dns)?))),
         CheckKind::File(check) => {

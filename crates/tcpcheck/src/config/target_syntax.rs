@@ -111,7 +111,9 @@ impl Target {
             CheckKind::Ping => Task::Ping(dial),
             CheckKind::Udp(udp) => Task::Udp(Arc::new(UdpCheck::new(dial, udp))),
             CheckKind::Dns(dns) => Task::Dns(Arc::new(DnsCheck::new(dial, dns)?)),
-            CheckKind::Smtp(_) => Task::Smtp(Arc::new(SmtpCheck { dial, helo: None })),
+            CheckKind::Smtp(_) => {
+                Task::Smtp(Arc::new(SmtpCheck { dial, helo: None, has_timeout_per_reply: false }))
+            }
             CheckKind::Http(http) => Task::Http(Arc::new(HttpCheck::new(dial, http, None))),
             CheckKind::Ssl(http) => Task::Http(Arc::new(HttpCheck::new(dial, http, Some(Tls::anonymous())))),
             _ => Task::Tcp(dial),
