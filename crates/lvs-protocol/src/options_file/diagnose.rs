@@ -1,11 +1,11 @@
 //! Turns problems into findings with a source line, and recognizes shell syntax and pasted text as their cause.
 
-use lvs_core::conf::{Diag, Excerpt, Place, Severity};
+use lvs_core::conf::{Diag, Excerpt, Severity};
 use lvs_core::text::describe_lookalike;
 
+use super::locations::{Arguments, Lines};
 use super::validate::{Kind, Problem};
-use crate::daemon_units::password::mask_passwords;
-use crate::daemon_units::syntax::{Word, split, statements};
+use crate::daemon_units::syntax::Word;
 use crate::daemon_units::variable::Variable;
 
 /// The kernel's `MAX_ARG_STRLEN`, less the equals sign and the final zero byte.
@@ -31,6 +31,7 @@ impl Variable {
             }
         }
         let mut findings = Vec::new();
+        let (arguments, mut lines) = (Arguments::of(self), Lines::of(self));
         for problem in problems {
             let (severity, code) = match problem.kind {
                 Kind::Invalid => (Severity::Error, INVALID),
@@ -38,8 +39,9 @@ impl Variable {
                 Kind::Warning(code) => (Severity::Warning, code),
                 Kind::Note(code) => (Severity::Note, code),
             };
-            let mut finding =
-                self.finding(severity, code, self.locate(&problem.word).as_ref(), &problem.message);
+            let at =
+                arguments.find(&problem.word).or(self.assigned_at.last()).map(|word| lines.excerpt(word));
+            let mut finding = Diag::new(severity, code, at, format!("{}: {}", self.name, problem.message));
             if problem.prevents_start() && self.assigned_at.len() > 1 {
                 finding.help = Some(format!("only the last {} in the file counts; merge them", self.name));
             }
@@ -96,40 +98,11 @@ impl Variable {
         None
     }
 
-    /// Returns the argument that is `text`, or else one that contains it, or else the name of the variable.
-    fn locate(&self, text: &str) -> Option<Word> {
-        let words = split(self.value.iter().copied());
-        let exact = words.iter().rfind(|word| word.text == text);
-        let partial = words.iter().rfind(|word| !text.is_empty() && word.text.contains(text));
-        exact.or(partial).or(self.assigned_at.last()).cloned()
-    }
-
     fn finding(&self, severity: Severity, code: &'static str, at: Option<&Word>, message: &str) -> Diag {
         Diag::new(severity, code, at.map(|word| self.excerpt(word)), format!("{}: {message}", self.name))
     }
 
     pub(super) fn excerpt(&self, word: &Word) -> Excerpt {
-        let before = &self.text[..word.offset];
-        let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
-        let place = Place {
-            line: before.matches('\n').count() as u32 + 1,
-            col: before[line_start..].chars().count() as u32 + 1,
-            file: 0,
-            len: u16::try_from(word.text.chars().count()).unwrap_or(u16::MAX),
-        };
-        Excerpt { file: self.file.clone(), place, text: self.masked_line(line_start) }
-    }
-
-    /// Returns the line at the byte offset `start` without its password, whose option may be on an earlier line.
-    fn masked_line(&self, start: usize) -> String {
-        let mut context_start = start;
-        for statement in statements(&self.text) {
-            if (statement.offset..statement.offset + statement.text.len()).contains(&start) {
-                context_start = statement.offset;
-            }
-        }
-        let line = self.text[start..].lines().next().unwrap_or_default();
-        let masked = mask_passwords(&self.text[context_start..start + line.len()]);
-        masked.rsplit('\n').next().unwrap_or_default().to_owned()
+        Lines::of(self).excerpt(word)
     }
 }

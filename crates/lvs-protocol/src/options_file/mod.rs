@@ -8,6 +8,7 @@ mod check;
 mod diagnose;
 mod ignored_text;
 mod invocation;
+mod locations;
 mod next_start;
 mod planned;
 mod private_includes;

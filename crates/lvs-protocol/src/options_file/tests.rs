@@ -233,3 +233,22 @@ fn configurations_are_not_taken_for_options() {
         assert!(!has_options(text), "{text}");
     }
 }
+
+#[test]
+fn thousands_of_findings_keep_their_places_without_a_copy_of_a_long_line_each() {
+    let values: Vec<_> = (1000..5000).map(|port| format!("10.0.0.1:{port}=8s")).collect();
+    let problems: Vec<_> =
+        values.iter().map(|value| Problem::warning("unused", value, "it selects nothing")).collect();
+    for (separator, line, column) in [("\n", 4001, 1), (" ", 2, 3999 * 27 + 1)] {
+        let words: Vec<_> = values.iter().map(|value| format!("--timeout={value}")).collect();
+        let text = format!("TCPCHECK_OPTIONS=\"\n{}\"\n", words.join(separator));
+
+        let findings =
+            Variable::parse("TCPCHECK_OPTIONS", "options", text).findings(&problems, Severity::Error);
+
+        let excerpts: Vec<_> = findings.iter().map(|finding| finding.at.as_ref().unwrap()).collect();
+        assert_eq!((excerpts[3999].place.line, excerpts[3999].place.col), (line, column));
+        assert!(excerpts[0].text.starts_with(&words[0]));
+        assert!(excerpts.iter().map(|excerpt| excerpt.text.len()).sum::<usize>() < 10 << 20);
+    }
+}

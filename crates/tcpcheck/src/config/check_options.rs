@@ -13,7 +13,7 @@ use lvs_protocol::options_file::Problem;
 use lvs_protocol::tcpcheck::UnusedCheck;
 
 use super::options::Via;
-use super::per_service::{Arguments, PerService, Scoped, positive_duration};
+use super::per_service::{Arguments, PerService, Scoped, ServiceIndex, positive_duration};
 use super::service_check::{ServiceCheck, is_host_name};
 use super::stored_checks::StoredChecks;
 use super::timing::{RETRY_DELAY, Timing, Timings};
@@ -183,11 +183,12 @@ impl CheckOptions {
         let keys = desired::keys(config).concat();
         let statuses = PerService::new(&self.statuses);
         let mut targets = vec![Vec::new(); keys.len()];
+        let (services, mut checked) = (ServiceIndex::new(&keys), BTreeSet::new());
         for text in &self.targets {
             let target = self.target(text)?;
-            for index in target.select(&keys) {
+            for &index in target.select(&services) {
                 targets[index].push(with_statuses(target.clone(), statuses.get(&[keys[index]]))?);
-                findings.retain(|found| found.code != "no-checker" || found.service != Some(keys[index]));
+                checked.insert(keys[index]);
             }
         }
         for CheckWarning { code, message, .. } in self.warnings(config) {
@@ -202,9 +203,9 @@ impl CheckOptions {
                 server.checks = self.checks(server, &targets, timing);
             }
         }
-        let followed = follow_tcp_checks(config, &keys);
+        checked.extend(follow_tcp_checks(config, &keys));
         findings.retain(|found| {
-            found.code != "no-checker" || found.service.is_none_or(|key| !followed.contains(&key))
+            found.code != "no-checker" || found.service.is_none_or(|key| !checked.contains(&key))
         });
         Ok(())
     }
@@ -276,7 +277,7 @@ impl CheckOptions {
 
     fn warnings(&self, table: &Config) -> Vec<CheckWarning> {
         let keys = desired::keys(table).concat();
-        let mut warnings = Vec::new();
+        let (services, mut warnings) = (ServiceIndex::new(&keys), Vec::new());
         for unused in self.unused(&keys) {
             let message = masked(&unused).to_string();
             warnings.push(CheckWarning { code: UNUSED_OPTION, value: unused.check, message });
@@ -284,7 +285,7 @@ impl CheckOptions {
         for text in &self.targets {
             let Ok(check) = ServiceCheck::parse(text) else { continue };
             let mut servers =
-                check.select(&keys).into_iter().flat_map(|index| &table.virtual_servers[index].real_servers);
+                check.select(&services).iter().flat_map(|index| &table.virtual_servers[*index].real_servers);
             let Some(server) = servers.find(|server| check.implies_other_port(*server.endpoint)) else {
                 continue;
             };
@@ -318,17 +319,19 @@ impl CheckOptions {
 
     /// Returns the valid values of `--check` that select none of these services.
     pub(crate) fn unused(&self, keys: &[ServiceKey]) -> Vec<UnusedCheck> {
+        let services = ServiceIndex::new(keys);
         let (mut unused, mut checked) = (Vec::new(), BTreeSet::new());
         for text in &self.targets {
             let Ok(check) = ServiceCheck::parse(text) else { continue };
-            let selected = check.select(keys);
+            let selected = check.select(&services);
             if selected.is_empty() {
                 unused.push((text.clone(), check));
             }
-            checked.extend(selected.into_iter().map(|index| keys[index]));
+            checked.extend(selected.iter().map(|index| keys[*index]));
         }
         // The option was probably meant for a service that has no other.
         let (with_check, without): (Vec<_>, Vec<_>) = keys.iter().partition(|key| checked.contains(*key));
+        let (with_check, without) = (ServiceIndex::new(&with_check), ServiceIndex::new(&without));
         let describe = |(check, parsed): (String, ServiceCheck)| UnusedCheck {
             option: None,
             check,

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::net::IpAddr;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -81,6 +82,41 @@ impl fmt::Display for ServiceSelector {
             Self::Address(vip, Some(protocol)) => write!(f, "{vip}/{}", protocol.to_string().to_lowercase()),
             Self::Mark(mark) => write!(f, "fwmark:{mark}"),
         }
+    }
+}
+
+/// Finds services in a list without searching it, because thousands of options may each select one.
+pub(super) struct ServiceIndex<'a> {
+    keys: &'a [ServiceKey],
+    by_selector: BTreeMap<ServiceSelector, Vec<usize>>,
+    /// The firewall marks have no VIP.
+    by_vip: BTreeMap<Option<IpAddr>, Vec<usize>>,
+}
+
+impl<'a> ServiceIndex<'a> {
+    pub(super) fn new(keys: &'a [ServiceKey]) -> Self {
+        let mut all = Self { keys, by_selector: BTreeMap::new(), by_vip: BTreeMap::new() };
+        for (index, key) in keys.iter().enumerate() {
+            for selector in ServiceSelector::all_of(key) {
+                all.by_selector.entry(selector).or_default().push(index);
+            }
+            all.by_vip.entry(key.vip().map(|vip| vip.addr)).or_default().push(index);
+        }
+        all
+    }
+
+    pub(super) fn selected_by(&self, selector: ServiceSelector) -> &[usize] {
+        self.by_selector.get(&selector).map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn with_vip(&self, vip: IpAddr) -> &[usize] {
+        self.by_vip.get(&Some(vip)).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the first service that has this VIP or is a firewall mark.
+    pub(super) fn first_with_vip_or_mark(&self, vip: Option<IpAddr>) -> Option<&'a ServiceKey> {
+        let first = [vip, None].iter().filter_map(|vip| self.by_vip.get(vip)?.first()).min()?;
+        self.keys.get(*first)
     }
 }
 
@@ -248,8 +284,7 @@ mod tests {
 
     use super::*;
 
-    const DNS: Endpoint =
-        Endpoint { addr: std::net::IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 9)), port: 53 };
+    const DNS: Endpoint = Endpoint { addr: IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 9)), port: 53 };
     const TCP: ServiceKey = ServiceKey::Addr { protocol: Protocol::Tcp, vip: DNS };
     const UDP: ServiceKey = ServiceKey::Addr { protocol: Protocol::Udp, vip: DNS };
     const MARK: ServiceKey = ServiceKey::Mark { mark: 1, family: Family::Inet6 };

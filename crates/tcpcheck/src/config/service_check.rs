@@ -7,7 +7,7 @@ use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::{CheckKind, Http};
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
 
-use super::per_service::ServiceSelector;
+use super::per_service::{ServiceIndex, ServiceSelector};
 use super::target_syntax::Target;
 
 /// A parsed value of `--check`.
@@ -56,20 +56,13 @@ impl ServiceCheck {
     }
 
     /// Returns the indexes of the services that the check applies to.
-    pub(super) fn select(&self, keys: &[ServiceKey]) -> Vec<usize> {
-        let having = |is_selected: &dyn Fn(&ServiceKey) -> bool| -> Vec<usize> {
-            (0..keys.len()).filter(|index| is_selected(&keys[*index])).collect()
-        };
-        match self.selector {
-            Selector::Prefix(service) => {
-                having(&|key| ServiceSelector::all_of(key).any(|one| one == service))
-            }
-            Selector::Target(addr) => {
-                let Some(protocol) = self.protocol() else {
-                    return having(&|key| key.vip().is_some_and(|vip| vip.addr == addr));
-                };
+    pub(super) fn select<'a>(&self, services: &'a ServiceIndex<'_>) -> &'a [usize] {
+        match (self.selector, self.protocol()) {
+            (Selector::Prefix(service), _) => services.selected_by(service),
+            (Selector::Target(addr), None) => services.with_vip(addr),
+            (Selector::Target(addr), protocol) => {
                 let at_port = |port| {
-                    having(&|key| *key == ServiceKey::Addr { protocol, vip: Endpoint::new(addr, port) })
+                    services.selected_by(ServiceSelector::Address(Endpoint::new(addr, port), protocol))
                 };
                 let exact = at_port(self.target.port);
                 if exact.is_empty() { at_port(0) } else { exact }
@@ -77,8 +70,8 @@ impl ServiceCheck {
         }
     }
 
-    /// Returns a value of `--check` with the same request for the first of `keys` that has the same VIP or is a firewall mark.
-    pub(super) fn suggestion(&self, keys: &[ServiceKey]) -> Option<String> {
+    /// Returns a value of `--check` with the same request for the first of `services` that has the same VIP or is a firewall mark.
+    pub(super) fn suggestion(&self, services: &ServiceIndex<'_>) -> Option<String> {
         let Target { text, host, .. } = &self.target;
         let (addr, target) = match self.selector {
             Selector::Target(addr) => {
@@ -88,11 +81,10 @@ impl ServiceCheck {
             Selector::Prefix(ServiceSelector::Address(vip, _)) => (Some(vip.addr), text.clone()),
             Selector::Prefix(ServiceSelector::Mark(_)) => (None, text.clone()),
         };
-        keys.iter().find_map(|key| match key {
-            ServiceKey::Addr { vip, .. } => {
-                (Some(vip.addr) == addr).then(|| self.with_port_of(key).unwrap_or(format!("{vip}={target}")))
-            }
-            ServiceKey::Mark { mark, .. } => Some(format!("fwmark:{mark}={target}")),
+        let key = services.first_with_vip_or_mark(addr)?;
+        Some(match key {
+            ServiceKey::Addr { vip, .. } => self.with_port_of(key).unwrap_or(format!("{vip}={target}")),
+            ServiceKey::Mark { mark, .. } => format!("fwmark:{mark}={target}"),
         })
     }
 
