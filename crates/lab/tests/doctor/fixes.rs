@@ -134,11 +134,12 @@ fn debians_ipvsadm_service_is_named_and_its_services_are_moved_first() {
     fix_ends_finding(&cluster, "ipvsadm-service", "false");
 }
 
+/// Its file is empty, but only until the next stop.
 #[test]
 fn rhels_ipvsadm_service_is_named_while_it_is_enabled() {
     let cluster = twins();
     let master = cluster.host("d1");
-    cluster.sh("d1", "rm -f /etc/init.d/ipvsadm /etc/rc?.d/*ipvsadm; mkdir -p /etc/sysconfig; cp /run/rules /etc/sysconfig/ipvsadm");
+    cluster.sh("d1", "rm -f /etc/init.d/ipvsadm /etc/rc?.d/*ipvsadm; mkdir -p /etc/sysconfig; touch /etc/sysconfig/ipvsadm");
     wait_for_report(master, "no finding", |report| finding(report, "ipvsadm-service").is_none());
 
     let wants = "/etc/systemd/system/multi-user.target.wants";

@@ -26,6 +26,8 @@ pub(crate) struct IpvsadmService {
     pub is_in_use: bool,
     pub file: &'static str,
     pub has_rules: bool,
+    /// True if each stop writes the kernel's table to `file`, which therefore does not stay empty.
+    pub saves_at_stop: bool,
     /// The services in `file` that have numeric addresses.
     pub services: BTreeSet<ServiceKey>,
     pub starts_sync_daemon: bool,
@@ -38,9 +40,10 @@ pub(crate) fn read() -> Option<IpvsadmService> {
     }
     let is_in_use = units::is_active(UNIT) || units::is_enabled(UNIT) || has_runlevel_link();
 
-    // RHEL's unit has no settings.
+    // RHEL's unit has no settings. Without its file it fails to start, and so never stops.
     if !Path::new(INIT_SCRIPT).exists() {
-        return is_in_use.then(|| with_rules_of(RHEL_RULES, true));
+        let saves_at_stop = Path::new(RHEL_RULES).exists() || units::is_active(UNIT);
+        return is_in_use.then(|| IpvsadmService { saves_at_stop, ..with_rules_of(RHEL_RULES, true) });
     }
 
     let defaults = read_text(DEFAULTS_FILE);
@@ -53,7 +56,7 @@ fn with_rules_of(file: &'static str, is_in_use: bool) -> IpvsadmService {
     let text = read_text(file);
     let has_rules = text.lines().any(|line| !is_comment(line) && words(line).next().is_some());
     let services = parse_rules(&text).services.into_keys().collect();
-    IpvsadmService { is_in_use, file, has_rules, services, starts_sync_daemon: false }
+    IpvsadmService { is_in_use, file, has_rules, services, ..IpvsadmService::default() }
 }
 
 fn read_text(path: &str) -> String {

@@ -12,12 +12,18 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     let Some(service) = &evidence.ipvsadm_service else { return };
 
     let mut cause = "a restart of ipvsadm.service clears the IPVS table".to_owned();
-    if service.has_rules {
+    if service.saves_at_stop {
+        cause += &format!(
+            ", and each stop saves it to {}, which the next start loads in place of {}",
+            service.file, evidence.config.file
+        );
+    } else if service.has_rules {
         cause += &format!(", and loads {} in place of {}", service.file, evidence.config.file);
     }
 
     // tcpcheck restores a table that stays empty.
-    let severity = if service.is_in_use && service.has_rules { Warning } else { Note };
+    let loads_rules = service.has_rules || service.saves_at_stop;
+    let severity = if service.is_in_use && loads_rules { Warning } else { Note };
     found.add(severity, Code::IpvsadmService, "ipvsadm.service", &cause, &fix(evidence, service));
 }
 
