@@ -10,7 +10,7 @@ use lvs_core::runtime::config::table_facts::{RecordingLoader, host};
 use lvs_core::runtime::config::{env, validate_text};
 use lvs_core::sys::output::print_findings;
 use lvs_core::sys::process::deployment::Deployment;
-use lvs_core::sys::resolver::System;
+use lvs_core::sys::resolver::Lookups;
 use lvs_core::table_file::{InputFormat, detect_format, locate};
 use lvs_core::table_findings::{Host, Located, warnings};
 use lvs_protocol::config_source::no_director_hint;
@@ -73,7 +73,7 @@ fn is_blank(bytes: &[u8]) -> bool {
 fn read(name: &str, bytes: Vec<u8>, no_host: bool) -> Located {
     let text = String::from_utf8_lossy(&bytes);
     if detect_format(&text) != InputFormat::Keepalived {
-        return locate(name, &text, &System);
+        return locate(name, &text, &Lookups::default());
     }
     let mut loader = RecordingLoader::default();
     let (config, mut findings) = if no_host {

@@ -11,7 +11,7 @@ use lvs_core::runtime::config as conf_file;
 use lvs_core::runtime::config::{DEFAULT_PATH, Disk, env};
 use lvs_core::shell;
 use lvs_core::sys::process::deployment::Deployment;
-use lvs_core::sys::resolver::System;
+use lvs_core::sys::resolver::Lookups;
 use lvs_core::table_file::{InputFormat, TableFile, detect_format};
 use lvs_core::text::lossy;
 use lvs_protocol::config_source::rules_without_keepalived_conf;
@@ -133,13 +133,16 @@ fn other_file_hint(file: &str) -> String {
 
 /// Parses rule lines or JSON, and prints each warning as one line.
 fn table_file(name: &str, text: &str) -> Result<TableFile, Failure> {
-    let file = TableFile::parse(name, text, &System);
+    let file = TableFile::parse(name, text, &Lookups::default());
     let mut errors = Vec::new();
     for finding in &file.findings {
         let (line, message) = (finding.line(), &finding.message);
         match (&finding.at, &finding.help) {
             (Some(at), _) if finding.code == "bad-json" => {
                 errors.push(format!("{name}:{line}:{}: {message}", at.place.col));
+            }
+            (None, Some(help)) if finding.severity < Severity::Error => {
+                print_error("ipvsctl", format!("{name}: {message}; {help}"));
             }
             (_, Some(help)) if finding.severity < Severity::Error => {
                 print_error("ipvsctl", format!("{name}:{line}: {message}; {help}"));

@@ -8,7 +8,7 @@ use lvs_core::ipvs::table::Table;
 use lvs_core::ipvs::{Ipvs, IpvsError};
 use lvs_core::rule::NoNames;
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_core::sys::resolver::System;
+use lvs_core::sys::resolver::Lookups;
 use lvs_protocol::running_table::{EditScope, Editor, RunningTable, Store};
 
 use super::kept_server::last_server_warning;
@@ -58,12 +58,13 @@ fn open_scope(scope: EditScope) -> Option<Editor> {
 /// Records that the rules file agrees with the running table, if a redirected `-S` has just written it.
 pub(crate) fn detect_save() {
     // A mere listing must not wait for a lock.
-    if !Store::read_existing().ok().flatten().is_some_and(|mut running| running.detect_save(&System)) {
+    let names = Lookups::as_loaded();
+    if !Store::read_existing().ok().flatten().is_some_and(|mut running| running.detect_save(&names)) {
         return;
     }
     // The editor detects the save again under the lock. After a failure, the daemon and the next edit do.
     let Ok(Some(mut editor)) = open(EditScope::Table) else { return };
-    if let Ok(running) = editor.commit(&System) {
+    if let Ok(running) = editor.commit(&names) {
         request_sync(running);
     }
 }

@@ -10,6 +10,7 @@ mod editor;
 mod files;
 mod hints;
 mod installation;
+mod name_server;
 mod names;
 mod obstacles;
 mod paths;

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 
 use super::TableFile;
+use super::host_names::FileNames;
 use crate::ipvs::plan::{Op, step};
 use crate::ipvs::table::Table;
 use crate::rule::{Command, IgnoredOption, Names, parse_with_dropped, saved_server};
@@ -54,9 +55,10 @@ pub fn long_line(number: usize) -> String {
 pub(crate) type Found = Result<(Op, Vec<IgnoredOption>), (&'static str, String)>;
 
 /// Applies rule lines to an empty table, calling `each` with the number, text and result of every rule. Stops after
-/// [`MAX_BAD_LINES`] errors, and reports each kind of warning at most that often.
+/// [`MAX_BAD_LINES`] errors, and reports each kind of warning at most that often. The result has only the findings that
+/// belong to no line.
 pub(crate) fn table(text: &str, names: &dyn Names, mut each: impl FnMut(usize, &str, Found)) -> TableFile {
-    let mut file = TableFile::default();
+    let (mut file, names) = (TableFile::default(), FileNames::new(text, names));
     let (mut errors, mut warnings) = (0, HashMap::new());
     for (number, line) in (1..).zip(text.lines()) {
         if line.len() > MAX_LINE_BYTES {
@@ -70,7 +72,7 @@ pub(crate) fn table(text: &str, names: &dyn Names, mut each: impl FnMut(usize, &
             each(number, line, Err(("too-many", too_many_bad_lines())));
             break;
         }
-        let mut found = rule_line(&mut file, line, names);
+        let mut found = rule_line(&mut file, line, &names);
         match &mut found {
             Ok((_, dropped)) => dropped.retain(|warning| {
                 let count = warnings.entry(warning.code).or_insert(0);
@@ -81,6 +83,7 @@ pub(crate) fn table(text: &str, names: &dyn Names, mut each: impl FnMut(usize, &
         }
         each(number, line, found);
     }
+    file.findings.extend(names.warning());
     file
 }
 

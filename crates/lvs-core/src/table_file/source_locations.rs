@@ -17,7 +17,7 @@ pub fn locate(name: &str, text: &str, names: &dyn Names) -> Located {
 /// Parses rule lines, recording the location of each service and server.
 fn of_rules(name: &str, text: &str, names: &dyn Names) -> Located {
     let mut located = Located { excerpts: Excerpts::one(name, text), ..Located::default() };
-    let TableFile { table, .. } = rule_lines::table(text, names, |number, line, found| {
+    let TableFile { table, findings, .. } = rule_lines::table(text, names, |number, line, found| {
         let at = place(line, number, 0);
         let (op, all) = match found {
             Ok(found) => found,
@@ -35,6 +35,7 @@ fn of_rules(name: &str, text: &str, names: &dyn Names) -> Located {
         }
         all.into_iter().for_each(|what| report_ignored(&mut located, at, what));
     });
+    located.findings.extend(findings);
     located.contents = count(&table);
     located.table = table;
     located.ordered()

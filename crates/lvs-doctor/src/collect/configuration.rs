@@ -13,7 +13,7 @@ use lvs_core::runtime::config;
 use lvs_core::runtime::scripts::accounts::Accounts;
 use lvs_core::runtime::scripts::job::{ScriptError, ScriptPolicy};
 use lvs_core::runtime::scripts::security::ProgramError;
-use lvs_core::sys::resolver::System;
+use lvs_core::sys::resolver::Lookups;
 use lvs_core::table_file::TableFile;
 use lvs_protocol::config_source::default_file;
 use lvs_protocol::options_file::{self, Daemon};
@@ -67,8 +67,9 @@ pub(super) fn load(
 
 /// Replaces the services of the rules file with those of the running table, and records how the two differ.
 fn use_running_table(config: &mut Configuration, mut running: RunningTable) {
-    running.detect_save(&System);
-    let (file, in_file) = (&config.file, running.read_file(&System));
+    let names = Lookups::cached();
+    running.detect_save(&names);
+    let (file, in_file) = (&config.file, running.read_file(&names));
     config.saved_table = in_file.as_ref().map(|table| running.checksum_of_file(table));
     config.has_no_saved_rules = is_missing(file) || in_file.is_some_and(|table| table.services.is_empty());
     config.has_unsaved_changes = running.has_unsaved_edits();

@@ -15,7 +15,6 @@ mod table;
 mod withheld;
 
 pub use editor::{EditScope, Editor};
-pub use moves::Hosts;
-pub use store::{Access, CHECKSUMS_INTERVAL, DaemonClaim, Store, WriteError};
+pub use store::{Access, CHECKSUMS_INTERVAL, DaemonClaim, Store, WriteError, loaded_hosts};
 pub use table::{EmptyFile, RunningTable, Save, add_missing, parse_rules, rule_text};
 pub use withheld::{Withheld, closed_by_checks, is_closed_by_checks};

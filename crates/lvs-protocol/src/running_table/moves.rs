@@ -1,13 +1,11 @@
 //! Finds the services and servers whose host names have new addresses. No I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::{Server, ServiceEntry, ServiceKey, Table};
-
-/// The address of each host name of a rules file.
-pub type Hosts = BTreeMap<String, Ipv4Addr>;
+use lvs_core::sys::resolver::Hosts;
 
 /// The entries of a table that a new address concerns.
 #[derive(Default)]

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use lvs_core::sys::clock::sleep;
 use lvs_core::sys::lock::Lock;
+use lvs_core::sys::resolver::Hosts;
 use lvs_core::sys::{clock, file, netns, run_dir};
 use lvs_core::time::Time;
 use serde::de::DeserializeOwned;
@@ -292,6 +293,11 @@ impl Store {
 
 fn with_path(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+/// Returns the addresses with which this network namespace's running table was loaded, if it has a readable one.
+pub fn loaded_hosts() -> Hosts {
+    Store::read_existing().ok().flatten().map(|running| running.hosts().clone()).unwrap_or_default()
 }
 
 #[cfg(test)]

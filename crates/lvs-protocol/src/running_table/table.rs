@@ -9,11 +9,12 @@ use lvs_core::ipvs::plan::{Op, Scope, changes};
 use lvs_core::ipvs::table::{ServiceEntry, ServiceKey, Table};
 use lvs_core::rule::{Names, NoNames};
 use lvs_core::sys::file;
+use lvs_core::sys::resolver::Hosts;
 use lvs_core::table_file::TableFile;
 use serde::{Deserialize, Serialize};
 
 use super::edit::Edit;
-use super::moves::{Hosts, Moves};
+use super::moves::Moves;
 use super::{EditScope, Withheld, rule_lines};
 use crate::checksums::Checksum;
 

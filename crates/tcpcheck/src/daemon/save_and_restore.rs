@@ -9,6 +9,7 @@ use log::Level;
 use lvs_core::conf::Config;
 use lvs_core::ipvs::table::Table;
 use lvs_core::runtime::ownership::service_owner::ServiceOwner;
+use lvs_core::sys::resolver::Hosts;
 use lvs_core::sys::run_dir;
 use lvs_core::time::Time;
 
@@ -28,7 +29,7 @@ use crate::monitor::{Monitor, SavedState};
 /// network namespace. Returns the state that still applies, with log messages.
 pub(super) fn load_saved_state(
     args: &WatchArgs,
-    config: &Config,
+    (config, hosts): (&Config, &Hosts),
     drain_file: Option<DrainFile>,
     found: &Table,
     place: usize,
@@ -54,10 +55,12 @@ pub(super) fn load_saved_state(
     }
 
     if args.stores_drains() && previous.config.is_empty() {
-        saved_state.drains = drains_before_boot(config, &mut notes);
+        saved_state.drains = drains_before_boot(config, hosts, &mut notes);
     }
     if let Some(file) = drain_file {
         saved_state.drains = file.replace(&saved_state.drains);
+    } else {
+        notes.extend(saved_state.drains.follow_names(hosts, config));
     }
     if args.announce.is_some() || args.by_vip || args.rules.is_some() {
         // All directors must have the same table, or the running table has the edits.
@@ -76,14 +79,15 @@ pub(super) fn load_saved_state(
 }
 
 /// Returns the stored drains of the configured servers. Any other server may have been replaced by now.
-fn drains_before_boot(config: &Config, notes: &mut LogLines) -> DrainList {
-    let stored = stored::load().unwrap_or_else(|why| {
+fn drains_before_boot(config: &Config, hosts: &Hosts, notes: &mut LogLines) -> DrainList {
+    let mut stored = stored::load().unwrap_or_else(|why| {
         notes.push((
             Level::Error,
             format!("{why:#}; the drains from before the boot are lost, so repeat them"),
         ));
         DrainList::default()
     });
+    notes.extend(stored.follow_names(hosts, config));
     // A rule that was skipped, perhaps for want of DNS, may have the server.
     let unknown = stored.unknown(config).filter(|_| config.left_out.is_empty());
     let drains = unknown.fold(stored.clone(), |drains, server| drains.without(server));

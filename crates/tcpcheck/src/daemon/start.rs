@@ -22,6 +22,7 @@ use lvs_core::sys::clock::sleep;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::process::{memory, sched_mlock};
+use lvs_core::sys::resolver::Hosts;
 use lvs_core::sys::{clock, run_dir};
 use lvs_core::text::pluralize;
 use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
@@ -32,7 +33,7 @@ use lvs_protocol::running_table::Store;
 use lvs_protocol::sysctl_command::set_permanently;
 
 use super::args::WatchArgs;
-use super::rules::retry_names::NameRetry;
+use super::rules::retry_names::{NameRetry, kept_addresses};
 use super::save_and_restore::load_saved_state;
 use super::scale_out::announcement;
 use super::source::Source;
@@ -59,9 +60,10 @@ pub(crate) fn run(args: WatchArgs) -> anyhow::Result<u8> {
         return Err(UsageError(conflict.message).into());
     }
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
-    let (rules, parsed) = load(args)?;
+    let (rules, parsed, hosts) = load(args)?;
     print_warnings(&args.warnings(&parsed));
     let has_bad_rules = parsed.is_table && parsed.findings.iter().any(|d| d.severity == Severity::Error);
+    let retries_names = has_bad_rules || rules.is_some() && kept_addresses(&parsed.findings).is_some();
     let Parsed { mut config, findings, compatibility, .. } = parsed;
     let dump_files = DumpFiles::of(&config.global, compatibility);
     if let Err(e) = config::enter_namespace_of(&config) {
@@ -79,7 +81,7 @@ pub(crate) fn run(args: WatchArgs) -> anyhow::Result<u8> {
         print_all(&notes);
         print_warnings(&notices(&config, &args.options()));
         let found = if args.ipvs { Client::open()?.read()? } else { Table::default() };
-        let (mut saved_state, notes) = load_saved_state(args, &config, drains, &found, 1)?;
+        let (mut saved_state, notes) = load_saved_state(args, (&config, &hosts), drains, &found, 1)?;
         print_all(&notes);
         if args.rules.is_some() {
             saved_state.failed = rules::preview_failed_servers(&config);
@@ -87,7 +89,8 @@ pub(crate) fn run(args: WatchArgs) -> anyhow::Result<u8> {
         dry_run::print(args, config, saved_state, &found, Results::stream())?;
         return Ok(0);
     }
-    let file = LoadedFile { loaded, findings: KnownFindings::of(&findings), dump_files, has_bad_rules };
+    let file =
+        LoadedFile { loaded, findings: KnownFindings::of(&findings), dump_files, hosts, retries_names };
     watch(args, config, file, drains, rules)
 }
 
@@ -104,17 +107,20 @@ struct LoadedFile {
     loaded: LoadedConfig,
     findings: KnownFindings,
     dump_files: DumpFiles,
-    has_bad_rules: bool,
+    hosts: Hosts,
+    /// True if a host name may not have resolved.
+    retries_names: bool,
 }
 
-/// Loads the configuration. With `--rules`, it also claims the running table, except in a dry run.
-fn load(args: &WatchArgs) -> anyhow::Result<(Option<Rules>, Parsed)> {
+/// Loads the configuration, with the addresses of its host names. With `--rules`, it also claims the running table, except in a dry run.
+fn load(args: &WatchArgs) -> anyhow::Result<(Option<Rules>, Parsed, Hosts)> {
     let as_usage_error = |e: anyhow::Error| UsageError(e.to_string());
     let Some(settings) = args.rules_settings() else {
-        return Ok((None, args.load(true).map_err(as_usage_error)?));
+        return Ok((None, args.load(true).map_err(as_usage_error)?, Hosts::new()));
     };
-    let (rules, mut parsed) = if args.explain {
-        (None, rules::preview(&settings, &read_host_services()).map_err(as_usage_error)?)
+    let (rules, mut parsed, hosts) = if args.explain {
+        let preview = rules::preview(&settings, &read_host_services()).map_err(as_usage_error)?;
+        (None, preview.parsed, preview.hosts)
     } else {
         let explain = |e| {
             let directory = run_dir::LVS.path();
@@ -133,11 +139,12 @@ fn load(args: &WatchArgs) -> anyhow::Result<(Option<Rules>, Parsed)> {
         let (rules, parsed, notes) =
             Rules::start(store, claim, settings, &read_host_services(), read_kernel)?;
         print_all(&notes);
-        (Some(rules), parsed)
+        let hosts = rules.running().hosts().clone();
+        (Some(rules), parsed, hosts)
     };
     reserve_services_for_bad_rules(&mut parsed);
     args.adjust(&mut parsed).map_err(as_usage_error)?;
-    Ok((rules, parsed))
+    Ok((rules, parsed, hosts))
 }
 
 /// Reads the host's services before this daemon has claimed any. Errors recur, and are reported, when it opens the table.
@@ -157,7 +164,7 @@ pub(crate) fn read_host_services() -> HostServices {
 fn watch(
     args: &WatchArgs,
     mut config: Config,
-    LoadedFile { loaded, findings, dump_files, has_bad_rules }: LoadedFile,
+    LoadedFile { loaded, findings, dump_files, hosts, retries_names }: LoadedFile,
     drains: Option<DrainFile>,
     rules: Option<Rules>,
 ) -> anyhow::Result<u8> {
@@ -179,7 +186,7 @@ fn watch(
 
     let owner = table.as_ref().map(|table| &table.owner);
     let (mut saved_state, notes) =
-        load_saved_state(args, &config, drains, &found, owner.map_or(1, |k| k.place))?;
+        load_saved_state(args, (&config, &hosts), drains, &found, owner.map_or(1, |k| k.place))?;
     log_all(&notes);
     if let Some(owner) = owner {
         let others = owner.services_of_others();
@@ -202,7 +209,7 @@ fn watch(
     let options = RunningOptions::of_this_process(WatchArgs::DAEMON, args.compatibility());
     let source = Source { options, loaded: Some(loaded), findings, dump_files, ..Source::new(args.clone()) };
     let mut daemon = Daemon::new(monitor, table, rules, notify, source, seed)?;
-    if has_bad_rules {
+    if retries_names {
         daemon.name_retry = NameRetry::Due(now);
     }
     daemon.set_programs(programs);

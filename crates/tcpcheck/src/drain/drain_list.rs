@@ -1,12 +1,16 @@
 //! The list of drained servers. Its text format has one `ADDRESS[:PORT] [now]` per line.
 
+mod names;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::sync::Arc;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
 use lvs_core::conf::model::VirtualServer;
 use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::sys::resolver::Hosts;
 use lvs_protocol::shared_drains::{DrainEntry, DrainState};
 use lvs_protocol::tcpcheck::{DrainMode, Drained, InvalidServer};
 
@@ -31,6 +35,8 @@ pub struct DrainList {
     unshared: BTreeSet<Drained>,
     /// With `--share-drains`: when a command last set the state of a server, even of a resumed one.
     stamps: BTreeMap<Drained, u64>,
+    /// The addresses that the host names of the rules had when the list last [followed them](Self::follow_names).
+    hosts: Arc<Hosts>,
 }
 
 impl DrainList {

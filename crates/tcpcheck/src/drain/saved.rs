@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use lvs_core::sys::resolver::Hosts;
 use lvs_protocol::tcpcheck::{Drained, InvalidServer};
 use serde::{Deserialize, Serialize};
 
@@ -28,6 +29,9 @@ pub(crate) struct SavedDrains {
     /// While drains are shared: when each server was last drained or resumed, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     drain_stamps: BTreeMap<String, u64>,
+    /// The host names of the drained servers, with the addresses that the entries above refer to.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    drained_names: Hosts,
 }
 
 impl From<&DrainList> for SavedDrains {
@@ -45,6 +49,7 @@ impl From<&DrainList> for SavedDrains {
                 .iter()
                 .map(|(server, stamp)| (server.to_string(), *stamp))
                 .collect(),
+            drained_names: drains.drained_names(),
         }
     }
 }
@@ -77,6 +82,6 @@ impl TryFrom<SavedDrains> for DrainList {
         for (server, stamp) in saved.drain_stamps {
             drains.stamps_mut().extend(server.parse().ok().map(|server| (server, stamp)));
         }
-        Ok(drains)
+        Ok(drains.with_names(saved.drained_names))
     }
 }

@@ -2,7 +2,7 @@
 
 use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::loaded_config::LoadedConfig;
-use lvs_core::sys::resolver::System;
+use lvs_core::sys::resolver::Lookups;
 use lvs_protocol::running_table::{RunningTable, Save};
 
 /// How the rules file relates to the running table.
@@ -20,7 +20,9 @@ impl FileComparison {
     pub(crate) fn read(running: &RunningTable) -> Self {
         let loaded = LoadedConfig::read(running.file.as_ref(), Tool::Tcpcheck);
         // The host names keep the addresses of the last load, so a status request does not wait for DNS each time.
-        let Some(in_file) = running.read_file(&System) else { return Self::without_file(running) };
+        let Some(in_file) = running.read_file(&Lookups::as_loaded()) else {
+            return Self::without_file(running);
+        };
         Self {
             unsaved_changes: running.edits_missing_from(&in_file).len(),
             loaded: running.is_loaded(&in_file).then_some(loaded),

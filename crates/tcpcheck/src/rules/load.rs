@@ -14,6 +14,7 @@ use lvs_core::desired;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::rule::NoNames;
+use lvs_core::sys::resolver::Hosts;
 use lvs_core::table_file::TableFile;
 use lvs_core::text::pluralize;
 use lvs_protocol::candidates::{self, Kind};
@@ -197,7 +198,7 @@ fn merge_at_start(
     notes: &mut LogLines,
 ) -> anyhow::Result<TableFile> {
     running.undo_clear();
-    let merged = Resolved::read(path, running.hosts()).and_then(|Resolved { mut file, hosts, .. }| {
+    let merged = Resolved::read(path).and_then(|Resolved { mut file, hosts, .. }| {
         running.follow_hosts(&file.table, &hosts);
         notes.extend(merge(running, &mut file, host)?.0);
         Ok(file)
@@ -271,6 +272,8 @@ fn describe_merge(running: &RunningTable, dropped: &[Op]) -> LogLines {
 /// The effect of loading the rules file.
 pub(crate) struct Preview {
     pub parsed: Parsed,
+    /// The addresses that the host names would have.
+    pub hosts: Hosts,
     /// True if the running table would change.
     pub has_changed: bool,
     pub dropped_edits: Vec<Op>,
@@ -278,11 +281,9 @@ pub(crate) struct Preview {
     pub kept_edits: Vec<Op>,
 }
 
-/// Returns the configuration that a start would use, without claiming or changing the running table.
-pub(crate) fn preview(settings: &Settings, host: &HostServices) -> anyhow::Result<Parsed> {
-    let known = Store::read_existing()?.map(|running| running.hosts().clone()).unwrap_or_default();
-    let resolved = Resolved::read(&settings.file, &known)?;
-    Ok(preview_merge(resolved, settings, host)?.parsed)
+/// Returns the effect of a start, without claiming or changing the running table.
+pub(crate) fn preview(settings: &Settings, host: &HostServices) -> anyhow::Result<Preview> {
+    preview_merge(Resolved::read(&settings.file)?, settings, host)
 }
 
 /// Like [`preview`] for a reload, which fails on any bad rule.
@@ -314,7 +315,7 @@ fn preview_merge(resolved: Resolved, settings: &Settings, host: &HostServices) -
 
     file.table = running.table();
     let (has_changed, dropped_edits) = (running.rules() != old_rules, before.edits_missing_from(&file.table));
-    Ok(Preview { parsed: file.into_config(&settings.file), has_changed, dropped_edits, kept_edits })
+    Ok(Preview { parsed: file.into_config(&settings.file), hosts, has_changed, dropped_edits, kept_edits })
 }
 
 /// Returns the real servers of `config` that a start would take to have failed.

@@ -1,14 +1,11 @@
 //! The options and the I/O of `save`.
 
 use std::io::{self, ErrorKind};
-use std::net::Ipv4Addr;
 use std::path::Path;
 use std::time::Duration;
 
 use clap::ValueHint;
 use lvs_core::ipvs::Ipvs;
-use lvs_core::ipvs::table::Protocol;
-use lvs_core::rule::Names;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::runtime::ownership::service_owner;
 use lvs_core::shell::word;
@@ -16,12 +13,11 @@ use lvs_core::sys::file;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::process::discovery;
 use lvs_core::sys::process::permission_hint::permission_hint;
-use lvs_core::sys::resolver::System;
+use lvs_core::sys::resolver::Lookups;
 use lvs_core::text::pluralize;
 use lvs_protocol::config_source::DEFAULT_RULES_FILE;
 use lvs_protocol::kubernetes::Proxy;
 use lvs_protocol::options_file::{self, Daemon};
-use lvs_protocol::running_table::{Hosts, RunningTable};
 use lvs_protocol::tcpcheck;
 
 use super::encoding::Encoding;
@@ -45,19 +41,6 @@ pub(crate) struct Args {
     /// Give the file exactly the running table, and drop its changes that are not applied yet
     #[arg(long)]
     force: bool,
-}
-
-/// Gives the host names the addresses of the last load, so that a new address is no change of the file.
-struct NamesAsLoaded<'a>(Option<&'a Hosts>);
-
-impl Names for NamesAsLoaded<'_> {
-    fn host(&self, name: &str) -> Option<Ipv4Addr> {
-        self.0.and_then(|hosts| hosts.get(name).copied()).or_else(|| System.host(name))
-    }
-
-    fn port(&self, name: &str, protocol: Protocol) -> Option<u16> {
-        System.port(name, protocol)
-    }
 }
 
 /// Saves the running table, or the kernel's if there is none.
@@ -88,7 +71,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
 
     let old_bytes = read_if_present(path).map_err(|e| cannot_save(path, &e))?;
     let (text, encoding) = Encoding::decode(old_bytes.as_deref().unwrap_or_default());
-    let names = NamesAsLoaded(of_file.map(RunningTable::hosts));
+    let names = if of_file.is_some() { Lookups::as_loaded() } else { Lookups::default() };
     let old = OldFile::parse(&text, &names);
     let loaded = of_file.filter(|_| !args.force && old.has_services()).map(|running| {
         if running.has_unsaved_edits() { running.saved_table() } else { selection.table.clone() }

@@ -2,9 +2,11 @@
 #![allow(unsafe_code)]
 
 use std::collections::HashMap;
-use std::ffi::{CStr, CString, c_int};
+use std::ffi::{CStr, CString, c_char, c_int};
 use std::hash::Hash;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
+use std::mem::MaybeUninit;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::ptr;
 use std::sync::{LazyLock, Mutex};
 
 use nix::libc;
@@ -15,19 +17,31 @@ use crate::rule;
 /// Serializes service lookups, because the C library returns them in one static buffer.
 static SERVICES: Mutex<()> = Mutex::new(());
 
-/// The system resolver as a [`rule::Names`]. It caches results, because a restore repeats the same names thousands of
-/// times.
+/// The sizes of the buffer for a host's entry. The last one holds any DNS response.
+const ENTRY_BYTES: [usize; 2] = [8 << 10, 1 << 20];
+
+unsafe extern "C" {
+    fn gethostbyname_r(
+        name: *const c_char,
+        entry: *mut libc::hostent,
+        buffer: *mut c_char,
+        length: usize,
+        result: *mut *mut libc::hostent,
+        error: *mut c_int,
+    ) -> c_int;
+}
+
+/// The system resolver for ipvsadm's commands, which wait for each name in turn. It caches results, because a restore repeats
+/// the same names thousands of times. A whole file needs [`Lookups`](super::Lookups).
 #[derive(Clone, Copy, Debug, Default)]
 pub struct System;
 
 type Cache<K, V> = LazyLock<Mutex<HashMap<K, Option<V>>>>;
 
-/// The latest address of each host name that this process has looked up.
-pub(super) static HOSTS: Cache<String, Ipv4Addr> = LazyLock::new(Mutex::default);
-
 impl rule::Names for System {
     fn host(&self, name: &str) -> Option<Ipv4Addr> {
-        cached(&HOSTS, name.to_owned(), || host(name))
+        static CACHE: Cache<String, Ipv4Addr> = LazyLock::new(Mutex::default);
+        cached(&CACHE, name.to_owned(), || host(name))
     }
 
     fn port(&self, name: &str, protocol: Protocol) -> Option<u16> {
@@ -55,15 +69,46 @@ pub(crate) fn host(name: &str) -> Option<Ipv4Addr> {
     addresses(name).first().copied()
 }
 
-/// Returns all IPv4 addresses of a host. Blocks on the resolver.
+/// Returns all IPv4 addresses of a host, in the order of the response. Blocks on the resolver.
+///
+/// `getaddrinfo` would sort them by their distance from this host, and so select another server than ipvsadm does.
 pub(super) fn addresses(name: &str) -> Vec<Ipv4Addr> {
+    let Ok(name) = CString::new(name) else { return Vec::new() };
+    ENTRY_BYTES.into_iter().find_map(|bytes| addresses_within(&name, bytes)).unwrap_or_default()
+}
+
+/// Returns `None` if the host's entry needs a larger buffer.
+fn addresses_within(name: &CStr, bytes: usize) -> Option<Vec<Ipv4Addr>> {
+    let mut buffer: Vec<c_char> = vec![0; bytes];
+    let mut entry = MaybeUninit::<libc::hostent>::uninit();
+    let (mut result, mut error) = (ptr::null_mut(), 0);
+    // SAFETY: the name is NUL-terminated, the buffer has `bytes` bytes, and the other pointers are valid for writes.
+    let status = unsafe {
+        gethostbyname_r(
+            name.as_ptr(),
+            entry.as_mut_ptr(),
+            buffer.as_mut_ptr(),
+            bytes,
+            &raw mut result,
+            &raw mut error,
+        )
+    };
+    if status == libc::ERANGE {
+        return None;
+    }
+
     let mut addresses = Vec::new();
-    for address in (name, 0).to_socket_addrs().into_iter().flatten() {
-        if let SocketAddr::V4(address) = address {
-            addresses.push(*address.ip());
+    // SAFETY: the result is null or points to `entry`. Its list lies in the buffer, and ends with a null pointer. Each other
+    // pointer of an IPv4 entry leads to four bytes.
+    unsafe {
+        if let Some(entry) = result.as_ref().filter(|entry| entry.h_addrtype == libc::AF_INET) {
+            let list = (0..).map(|index| entry.h_addr_list.add(index).read_unaligned());
+            addresses.extend(
+                list.map_while(|bytes| bytes.cast::<[u8; 4]>().as_ref()).map(|bytes| Ipv4Addr::from(*bytes)),
+            );
         }
     }
-    addresses
+    Some(addresses)
 }
 
 /// Returns the name of an address. Blocks on the resolver.

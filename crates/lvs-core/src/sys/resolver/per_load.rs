@@ -1,55 +1,169 @@
 //! Resolves the names of a rules file once for each load.
+//!
+//! All lookups of a load begin together, so a silent name server costs one timeout however many names there are. A name that
+//! does not resolve keeps its last address.
 
-use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::cell::{OnceCell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
+use std::sync::{Mutex, OnceLock, PoisonError};
+use std::time::Duration;
 
-use super::lookup::{self, HOSTS};
+use super::{background, lookup};
 use crate::ipvs::table::Protocol;
 use crate::rule::Names;
 
-/// The system resolver for one load of a file. [`System`](super::System) returns its answers afterwards, without a lookup.
+/// The time for a name without an address. The C library asks the second name server only after 5 seconds.
+const TIMEOUT: Duration = Duration::from_secs(7);
+/// The time for a name that has an address in the running table. It is short, because lvs-apply runs several commands that
+/// load the file, and the daemon repeats these lookups without a limit.
+const TIMEOUT_IF_LOADED: Duration = Duration::from_secs(1);
+
+/// The address of each host name of a rules file.
+pub type Hosts = BTreeMap<String, Ipv4Addr>;
+
+static READ_LOADED_HOSTS: OnceLock<fn() -> Hosts> = OnceLock::new();
+/// The address that each name has last resolved to in this process.
+static LATEST: Mutex<Hosts> = Mutex::new(Hosts::new());
+
+/// Sets the function that reads the addresses with which the running table was loaded. A command that reads rules files calls
+/// this at its start. `read` runs once for each load that has a host name.
+pub fn set_loaded_hosts(read: fn() -> Hosts) {
+    READ_LOADED_HOSTS.get_or_init(|| read);
+}
+
+/// The names that a load looks up.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Scope {
+    #[default]
+    All,
+    NotAsked,
+    NotLoaded,
+    NotResolved,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Answer {
+    Resolved(Ipv4Addr),
+    Kept(Ipv4Addr),
+    Failed,
+}
+
+/// The system resolver for one load of a file. By default, it looks up all host names anew.
 #[derive(Debug, Default)]
 pub struct Lookups {
-    hosts: RefCell<BTreeMap<String, Option<Ipv4Addr>>>,
+    scope: Scope,
+    loaded: OnceCell<Hosts>,
+    hosts: RefCell<BTreeMap<String, Answer>>,
     ports: RefCell<BTreeMap<(String, Protocol), Option<u16>>>,
-    keeps_known_hosts: bool,
 }
 
 impl Lookups {
-    /// Returns a resolver that looks up only the host names that this process has never resolved.
-    pub fn of_unknown_hosts() -> Self {
-        Self { keeps_known_hosts: true, ..Self::default() }
+    /// Returns a resolver that reuses the results of this process, for a command that reads a file several times.
+    pub fn cached() -> Self {
+        Self { scope: Scope::NotAsked, ..Self::default() }
     }
 
-    /// Returns true if a host name has not resolved. A mistyped address does not count.
+    /// Like [`Self::cached`], but the names of the running table keep their addresses without a lookup. A new address then does
+    /// not look like a change of the file.
+    pub fn as_loaded() -> Self {
+        Self { scope: Scope::NotLoaded, ..Self::default() }
+    }
+
+    /// Returns a resolver that repeats the lookups that have failed, and waits for them without a time limit.
+    pub fn retrying() -> Self {
+        Self { scope: Scope::NotResolved, ..Self::default() }
+    }
+
+    /// Returns true if a host name has not resolved, even if it has kept an address. A mistyped address does not count.
     pub fn has_failed(&self) -> bool {
-        self.hosts
-            .borrow()
-            .iter()
-            .any(|(name, address)| address.is_none() && name.contains(char::is_alphabetic))
+        let hosts = self.hosts.borrow();
+        hosts.iter().any(|(name, answer)| {
+            !matches!(answer, Answer::Resolved(_)) && name.contains(char::is_alphabetic)
+        })
     }
 
-    fn look_up(&self, name: &str) -> Option<Ipv4Addr> {
-        let known = HOSTS.lock().ok()?.get(name).copied().flatten();
-        if known.is_some() && self.keeps_known_hosts {
-            return known;
-        }
+    /// Returns the addresses that the host names have got.
+    pub fn hosts(&self) -> Hosts {
+        let hosts = self.hosts.borrow();
+        hosts.iter().filter_map(|(name, answer)| Some((name.clone(), answer.address()?))).collect()
+    }
 
-        let address = select(&lookup::addresses(name), known);
-        HOSTS.lock().ok()?.insert(name.to_owned(), address.or(known));
-        address
+    fn loaded(&self, name: &str) -> Option<Ipv4Addr> {
+        let read = || READ_LOADED_HOSTS.get().map(|read| read()).unwrap_or_default();
+        self.loaded.get_or_init(read).get(name).copied()
+    }
+
+    fn start<'a>(&self, names: impl Iterator<Item = &'a str>) {
+        let hosts = self.hosts.borrow();
+        let is_needed = |name: &&str| {
+            !hosts.contains_key(*name) && (self.scope != Scope::NotLoaded || self.loaded(name).is_none())
+        };
+        // Reading the running table must not hold up the lookups of other threads.
+        let names: Vec<_> = names.filter(is_needed).collect();
+        background::start(names.into_iter(), |addresses| match self.scope {
+            Scope::All => true,
+            Scope::NotResolved => addresses.is_empty(),
+            Scope::NotAsked | Scope::NotLoaded => false,
+        });
+    }
+
+    /// Waits for a lookup that has been started.
+    fn finish(&self, name: &str) -> Answer {
+        let loaded = self.loaded(name);
+        let timeout = match (self.scope, loaded) {
+            (Scope::NotLoaded, Some(address)) => return Answer::Resolved(address),
+            (Scope::NotResolved, _) => None,
+            (_, Some(_)) => Some(TIMEOUT_IF_LOADED),
+            (_, None) => Some(TIMEOUT),
+        };
+        let addresses = background::wait(name, timeout);
+
+        let mut latest = LATEST.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = loaded.or(latest.get(name).copied());
+        let Some(address) = select(&addresses, known) else {
+            return known.map_or(Answer::Failed, Answer::Kept);
+        };
+        latest.insert(name.to_owned(), address);
+        Answer::Resolved(address)
+    }
+
+    fn resolve(&self, names: &[&str]) {
+        self.start(names.iter().copied());
+        for name in names {
+            self.hosts.borrow_mut().entry((*name).to_owned()).or_insert_with(|| self.finish(name));
+        }
+    }
+}
+
+impl Answer {
+    fn address(self) -> Option<Ipv4Addr> {
+        match self {
+            Self::Resolved(address) | Self::Kept(address) => Some(address),
+            Self::Failed => None,
+        }
     }
 }
 
 impl Names for Lookups {
     fn host(&self, name: &str) -> Option<Ipv4Addr> {
-        *self.hosts.borrow_mut().entry(name.to_owned()).or_insert_with(|| self.look_up(name))
+        if !self.hosts.borrow().contains_key(name) {
+            self.resolve(&[name]);
+        }
+        self.hosts.borrow().get(name)?.address()
     }
 
     fn port(&self, name: &str, protocol: Protocol) -> Option<u16> {
         let mut ports = self.ports.borrow_mut();
         *ports.entry((name.to_owned(), protocol)).or_insert_with(|| lookup::port(name, protocol))
+    }
+
+    fn prefetch(&self, hosts: &BTreeSet<String>) {
+        self.resolve(&Vec::from_iter(hosts.iter().map(String::as_str)));
+    }
+
+    fn is_outdated(&self, host: &str) -> bool {
+        matches!(self.hosts.borrow().get(host), Some(Answer::Kept(_)))
     }
 }
 

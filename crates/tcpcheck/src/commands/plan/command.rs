@@ -11,6 +11,7 @@ use lvs_core::conf::{Config, Diag, Parsed, Severity};
 use lvs_core::desired;
 use lvs_core::sys::netlink::ipvs;
 use lvs_core::sys::output::Results;
+use lvs_core::sys::resolver::Hosts;
 use lvs_protocol::candidates::Kind;
 use lvs_protocol::options_file::{
     ChangedOption, CheckCommand, Daemon, Invocation, PlanError, PlannedOptions, Presence,
@@ -18,6 +19,7 @@ use lvs_protocol::options_file::{
 use lvs_protocol::plan::{
     Difference, Health, Plan, RunningServices, Service, Settings, UnsavedEdits, digest,
 };
+use lvs_protocol::running_table::loaded_hosts;
 use lvs_protocol::tcpcheck::{Client, Drained, Request, Status, UnusedCheck};
 
 use super::{new_checks, option_differences, server_health};
@@ -65,11 +67,12 @@ fn plan() -> anyhow::Result<Plan<Service>> {
     }
     let invalid = |why: anyhow::Error| UsageError(format!("{why:#}"));
     let loaded = presence.invocation().map(Invocation::settings);
-    let config = load(&args, loaded, &mut plan).map_err(invalid)?;
+    let (config, hosts) = load(&args, loaded, &mut plan).map_err(invalid)?;
     if matches!(presence, Presence::Stopped) && args.rules.is_none() && config.virtual_servers.is_empty() {
         return Ok(Plan::default());
     }
-    plan.planned = describe(&config, &planned_drains(&args, &running).map_err(invalid)?);
+    let drains = planned_drains(&args, &running, &config, &hosts).map_err(invalid)?;
+    plan.planned = describe(&config, &drains);
     plan.running = running.services;
     if let Some(loaded) = loaded.filter(|_| plan.has_changed) {
         plan.differences = differences(loaded, &summarize(&config));
@@ -143,9 +146,14 @@ fn missing_scheduler(config: &Config) -> Option<String> {
     Some(error.to_string())
 }
 
-/// Returns the configuration that a reload would apply, and adds what it has found to `plan`.
-fn load(args: &WatchArgs, loaded: Option<&Settings>, plan: &mut Plan<Service>) -> anyhow::Result<Config> {
+/// Returns the configuration that a reload would apply, with the addresses of its host names. Adds what it has found to `plan`.
+fn load(
+    args: &WatchArgs,
+    loaded: Option<&Settings>,
+    plan: &mut Plan<Service>,
+) -> anyhow::Result<(Config, Hosts)> {
     let mut parsed: Parsed;
+    let mut hosts = Hosts::new();
     if let Some(settings) = args.rules_settings() {
         // Reading the kernel's table would load IPVS before the first start.
         let host = if plan.is_running { read_host_services() } else { HostServices::default() };
@@ -157,7 +165,7 @@ fn load(args: &WatchArgs, loaded: Option<&Settings>, plan: &mut Plan<Service>) -
             let rules = preview.kept_edits.iter().map(ToString::to_string).collect();
             plan.unsaved_edits = Some(UnsavedEdits { file, rules });
         }
-        parsed = preview.parsed;
+        (parsed, hosts) = (preview.parsed, preview.hosts);
         args.adjust(&mut parsed)?;
     } else {
         ensure!(
@@ -185,11 +193,20 @@ fn load(args: &WatchArgs, loaded: Option<&Settings>, plan: &mut Plan<Service>) -
     // This removes the checks whose scripts the daemon refuses to run.
     let (_, notes) = Programs::prepare(&mut parsed.config, args.compatibility());
     plan.warnings.extend(notes.into_iter().map(|(_, line)| line));
-    Ok(parsed.config)
+    Ok((parsed.config, hosts))
 }
 
-fn planned_drains(args: &WatchArgs, running: &RunningServices) -> anyhow::Result<DrainList> {
-    let Some(path) = &args.drain_file else { return Ok(DrainList::parse(&running.drains).0) };
+fn planned_drains(
+    args: &WatchArgs,
+    running: &RunningServices,
+    config: &Config,
+    hosts: &Hosts,
+) -> anyhow::Result<DrainList> {
+    let Some(path) = &args.drain_file else {
+        let mut drains = DrainList::parse(&running.drains).0.with_names(loaded_hosts());
+        drains.follow_names(hosts, config);
+        return Ok(drains);
+    };
     let (of_rolls, _) = DrainList::parse(&running.drains_of_rolls);
     Ok(DrainFile::read_valid(path)?.replace(&DrainList::default()).with_all_of(&of_rolls))
 }

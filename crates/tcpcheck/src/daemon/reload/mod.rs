@@ -25,7 +25,7 @@ use lvs_protocol::running_table::Store;
 
 use super::Daemon;
 use super::rules::checksums::ChecksumPublisher;
-use super::rules::retry_names::NameRetry;
+use super::rules::retry_names::{NameRetry, kept_addresses};
 use crate::allowed_scripts::Programs;
 use crate::config::notices;
 use crate::config::options::Options;
@@ -203,9 +203,14 @@ impl Daemon {
             in_kernel: kernel.table().services.keys().copied().collect(),
             of_other_daemons: kernel.owner.services_of_others(),
         };
-        let (parsed, notes) = rules.reload(reload, &host, claim)?;
+        let (parsed, mut notes) = rules.reload(reload, &host, claim)?;
         log_all(&notes);
+        let kept = kept_addresses(&parsed.findings).map(Diag::headline);
         self.configure_from_rules(parsed, Some(input), now)?;
+        if let Some(warning) = kept {
+            notes.push((Level::Warn, format!("warning: {warning}")));
+            self.name_retry = NameRetry::Due(now);
+        }
         Ok(notes)
     }
 
@@ -260,11 +265,24 @@ impl Daemon {
         if let Some(file) = drain_file {
             self.monitor.set_drains(file.replace(self.monitor.drains()), now);
         }
+        self.move_drains_with_names(now);
         self.configure_parts(now);
 
         free_in_background(old);
         changes.iter().for_each(|line| log::info!("{line}"));
         Ok(())
+    }
+
+    /// Keeps the servers drained whose host names have new addresses. A drain file selects addresses, not names.
+    fn move_drains_with_names(&mut self, now: Time) {
+        let Some(rules) = self.rules.as_ref().filter(|_| self.source.args.drain_file.is_none()) else {
+            return;
+        };
+        let mut drains = self.monitor.drains().clone();
+        log_all(&drains.follow_names(rules.running().hosts(), self.monitor.config()));
+        if drains != *self.monitor.drains() {
+            self.monitor.set_drains(drains, now);
+        }
     }
 
     /// Sets the programs that checks and notifications may run.

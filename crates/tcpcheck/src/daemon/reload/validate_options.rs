@@ -95,7 +95,7 @@ fn read_services(args: &WatchArgs) -> Result<Option<Parsed>, Problem> {
     }
     // A restart could continue with the running table, but a boot needs the file.
     rules::read_file(&settings.file).map_err(|e| Problem::unavailable(&settings.file, e))?;
-    Ok(rules::preview(&settings, &HostServices::default()).ok())
+    Ok(rules::preview(&settings, &HostServices::default()).ok().map(|preview| preview.parsed))
 }
 
 /// Returns true if this user may not read a file, which says nothing about the daemon.

@@ -1,6 +1,7 @@
-//! Adds the rules that a start has skipped because their host names did not resolve, as at a boot without DNS.
+//! Repeats the lookups that have failed in a start or reload. That adds the rules that a boot without DNS has skipped, and
+//! updates the addresses that names have kept.
 //!
-//! Each attempt runs on a background thread. The attempts end when all names have resolved, or with a successful reload.
+//! Each attempt runs on a background thread. The attempts end when all names have resolved, here or in a reload.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,13 +9,14 @@ use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
 
 use lvs_core::conf::schema::Tool;
-use lvs_core::conf::{self, Severity};
+use lvs_core::conf::{self, Diag, Severity};
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::sys::file;
 use lvs_core::sys::poll::Interest;
 use lvs_core::sys::process::background_task::Background;
 use lvs_core::sys::resolver::Lookups;
+use lvs_core::table_file::NAME_NOT_RESOLVED;
 use lvs_core::time::Time;
 use lvs_protocol::running_table::Store;
 
@@ -26,6 +28,11 @@ use crate::rules::Resolved;
 
 const STACK_BYTES: usize = 1 << 20;
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Returns the warning about the host names that have kept their addresses in a load.
+pub(in crate::daemon) fn kept_addresses(findings: &[Diag]) -> Option<&Diag> {
+    findings.iter().find(|finding| finding.code == NAME_NOT_RESOLVED)
+}
 
 /// The state of the attempts.
 #[derive(Default)]
@@ -106,9 +113,8 @@ impl Attempt {
             return None;
         }
 
-        let known = before.as_ref().map(|running| running.hosts().clone()).unwrap_or_default();
         let Resolved { file: mut parsed, hosts, has_failed_name } =
-            Resolved::parse(&self.path, &text, &Lookups::of_unknown_hosts(), &known);
+            Resolved::parse(&self.path, &text, &Lookups::retrying());
         parsed.table.services.retain(|key, _| !self.services_of_others.contains(key));
 
         if let Some(before) = before {
