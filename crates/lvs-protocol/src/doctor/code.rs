@@ -81,6 +81,7 @@ codes! {
     TrackerFailed, NoProgram => "the VIP may be on a director whose service does not work";
     ConfigChanged => "the next reload or restart changes the cluster's behaviour";
     IpvsadmService => "clients are not served, or reach old real servers, after that service restarts";
+    NameNotResolved => "the next boot leaves these real servers out";
     ChangedByHand => "a reboot loses the change";
     SyncDown, SyncUnconfirmed, SyncDiffers => "open connections break if the master crashes";
     SyncFirewall => "open connections break at every failover, even a planned one";

@@ -42,6 +42,8 @@ fn rate_warning(Evidence { config, daemons, .. }: &Evidence, code: &Code) -> Sev
         NoInterface | NoProgram | NoProtocol | StrictAccept | StrictNoAccept | MixedFamilies => Warning,
         NoVip if config.summary.services.is_empty() && config.vips().next().is_none() => Warning,
         MasterNopreempt | MasterPreemptDelay if vrrp::has_preempted(config, daemons) => Warning,
+        // The name keeps its last address until the next boot.
+        NameNotResolved => Note,
         // These lines do not have the effect that the administrator intended.
         MasterNopreempt | MasterPreemptDelay | WeightNoFailover | UnknownName | UntrackedScript
         | WeightInGroup | NoVip | UnknownKeyword | UnknownOption | MisplacedKeyword | WrittenTwice
