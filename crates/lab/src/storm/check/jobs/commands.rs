@@ -33,7 +33,7 @@ impl Command {
                 || ledger.held_since(&[State::Restart, State::Failover], None, began - 5.0);
 
         let (name, is_excused) = match self {
-            // tcpcheck(8), "The running table": the original ipvsadm cannot edit a server that the kernel lacks.
+            // tcpcheck(8), "Limits of the original ipvsadm": it cannot edit a server that the kernel lacks.
             Self::Edit(server) => ("edit", had(&[State::Down, State::Lapsed, State::Unknown], Some(server))),
             Self::Save => ("save", false),
             // lvs-apply(8) refuses a server that fails its checks.

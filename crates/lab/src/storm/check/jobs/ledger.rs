@@ -224,7 +224,7 @@ impl Ledger {
     pub(crate) fn derive(&mut self, master: Director) {
         let servers = self.site.servers();
         if let Some((server, _)) = self.declined {
-            // tcpcheck(8), "Sharing drains between directors": a declined drain is tried again with each repetition.
+            // tcpcheck(8), "Sharing drains between directors": a declined drain is adopted once there is room.
             if servers.iter().any(|other| *other != server && self.is_in_service(*other)) {
                 self.declined = None;
                 self.begin(State::Drained, Some(server));
@@ -241,12 +241,12 @@ impl Ledger {
         self.set(State::NoServer, None, !has_server);
 
         for &server in servers {
-            // tcpcheck(8), EDITING THE TABLE MANUALLY: with a keepalived.conf, an edit ends when the server goes down.
+            // lvs-keepalived(8), EDITING THE TABLE MANUALLY: with a keepalived.conf, a failure ends an edit.
             if self.has_manual_edit(server) && self.holds(&[State::Down], Some(server)) {
                 self.set(State::Lapsed, Some(server), true);
             }
 
-            // tcpcheck(8), "The running table": ipvsadm's weight 0 is reverted while a handover runs both sync daemons.
+            // tcpcheck(8), "Limits of the original ipvsadm": its weight 0 is reverted with both sync daemons.
             let is_unread_zero =
                 self.holds(&[State::Unread], Some(server)) && self.holds(&[State::Zero], Some(server));
             if is_unread_zero && self.holds(&[State::Failover], None) {

@@ -28,7 +28,7 @@ pub(crate) fn check_intent(ledger: &Ledger, director: Director, table: &KernelTa
         }
     }
 
-    // tcpcheck(8), "The running table": services that other programs add are left alone.
+    // tcpcheck(8), "Limits of the original ipvsadm": new services are left alone.
     let other = table.get(&Service::Other);
     if ledger.site.is_on("other-service") && other != Some(&ledger.other_table) {
         found.push(
@@ -65,7 +65,7 @@ fn disobedience(
     if !serves {
         return Some("a healthy server gets no clients");
     }
-    // tcpcheck(8), DRAINING A SERVER: with `sh`, the neighbors of a drained server take over its weight.
+    // tcpcheck(8), "Hash schedulers": with `sh`, the neighbors of a drained server take over its weight.
     (weight != Some(ordered) && !ledger.site.is_hashed()).then_some("a weight is undone")
 }
 
@@ -113,8 +113,8 @@ pub(crate) fn check_history(ledger: &Ledger, tables: [&KernelTable; 2]) -> Vec<V
     found
 }
 
-/// tcpcheck(8), "Failed or killed rolls": a server that has left its persistent services "then counts as evacuated; without
-/// --share-drains, only on this director". An evacuation removes it from the services with persistence or UDP.
+/// tcpcheck(8), "Failed or killed rolls": a server that has left its persistent services counts as evacuated, but
+/// elsewhere only with shared drains. An evacuation removes it from the services with persistence or UDP.
 fn is_evacuated_on_one_director(ledger: &Ledger, server: Server, service: Service) -> bool {
     ledger.site.is_on("sticky")
         && !ledger.site.shares_drains()

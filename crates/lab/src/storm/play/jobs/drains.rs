@@ -19,7 +19,7 @@ impl Site {
         !self.holds(&[State::Deleted, State::Lapsed, State::Unknown], server)
     }
 
-    /// tcpcheck(8), EDITING THE TABLE MANUALLY: with a keepalived.conf, a drain or resume ends an edit.
+    /// lvs-keepalived(8), EDITING THE TABLE MANUALLY: with a keepalived.conf, a drain or resume ends an edit.
     fn end_manual_edit(&self, server: Server) {
         if self.ledger().has_manual_edit(server) {
             self.set(&[State::Lapsed], server, true);

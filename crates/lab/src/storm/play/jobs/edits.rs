@@ -65,7 +65,7 @@ impl Site {
 
         let mut commands = Vec::new();
         for director in self.pair() {
-            // tcpcheck(8), EDITING THE TABLE MANUALLY: beside keepalived, only the edits of ipvsctl last.
+            // lvs-keepalived(8), EDITING THE TABLE MANUALLY: beside keepalived, only the edits of ipvsctl last.
             let tool = if self.settings.runs_keepalived(director) { Tool::Ipvsctl } else { tool };
             for service in self.settings.services() {
                 let line = format!("{tool} {action} {} -r {}{options}", service.selector(), address(server));
@@ -79,7 +79,7 @@ impl Site {
         if tool == Tool::Ipvsadm {
             self.record().begin_for(State::Unread, Some(server), RESYNC_TIME);
         } else {
-            // tcpcheck(8), "The running table": an edit with ipvsadm is lost in the moment after one with ipvsctl.
+            // An edit with ipvsadm is lost in the moment after one with ipvsctl.
             self.sleep(0.5).await;
         }
         self.repeat_drain(server).await;
@@ -94,7 +94,7 @@ impl Site {
         self.stop_server(server, time, time > LONGEST_RESTART);
         self.sleep(time).await;
 
-        // tcpcheck(8), "The running table": without resets, a server that has left to free its sticky clients or
+        // tcpcheck(8), "Removed servers": without resets, a server that has left to free its sticky clients or
         // UDP flows returns only when a check passes, and a script with the original ipvsadm must wait for that.
         let may_have_left = self.settings.has_rules()
             && !self.settings.has_reset_after()

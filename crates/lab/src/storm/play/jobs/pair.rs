@@ -39,7 +39,7 @@ impl Site {
         self.directors.borrow_mut().get_mut(&director).expect("no reboot during a restart").start(program);
     }
 
-    /// tcpcheck(8), "The running table": an edit with the original ipvsadm is adopted only while the daemon runs.
+    /// tcpcheck(8), "Limits of the original ipvsadm": its edits are adopted only while the daemon runs.
     fn forget_unread_edits(&self) {
         for &server in self.settings.servers() {
             if self.holds(&[State::Unread], server) {
