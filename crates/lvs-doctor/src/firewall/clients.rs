@@ -6,7 +6,9 @@ use std::net::IpAddr;
 use anyhow::{Result, bail};
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
-use lvs_core::runtime::firewall::{AllowList, Field, Inbound, Ruleset, allow_list};
+use lvs_core::runtime::firewall::{
+    AllowList, Field, Inbound, Ruleset, allow_list, singles_out_later_packets,
+};
 
 use super::ports::{self, Ports};
 use super::site::Site;
@@ -46,7 +48,7 @@ pub(super) fn restrict(
 
         service.needs_later_packets = samples(service.key, site, present)
             .iter()
-            .any(|sample| present.singles_out_later_packets(&sample.packet(None)));
+            .any(|sample| singles_out_later_packets(present, &sample.packet(None)));
 
         let name = service.name();
         if is_inactive {

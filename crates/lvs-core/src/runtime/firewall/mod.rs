@@ -3,6 +3,7 @@
 mod access;
 mod fixes;
 mod iptables;
+mod later_packets;
 mod listing;
 mod nft;
 mod packet;
@@ -17,6 +18,7 @@ mod vrrp;
 
 pub use access::{AllowList, allow_list};
 pub use fixes::{UfwLine, iptables_program};
+pub use later_packets::singles_out_later_packets;
 pub use listing::{Rulesets, rulesets};
 pub use packet::{ConnectionState, Inbound};
 pub use placement::{Position, drops_unlisted_traffic, end_of_specific_rules};

@@ -124,10 +124,9 @@ impl Rule {
         self.matches.contains(&Match::Unknown) && texts.iter().any(|text| self.text.contains(text))
     }
 
-    /// Returns true for a limit on the rate of packets with certain states of connection tracking. ufw limits only its logging
-    /// with RETURN.
-    pub(super) fn limits_a_state(&self) -> bool {
-        self.tests(Field::State) && self.has_unknown(&LIMITS) && self.action != Action::Return
+    /// Returns true if the rule limits the rate of packets.
+    pub(super) fn is_limit(&self) -> bool {
+        self.has_unknown(&LIMITS)
     }
 
     /// Returns whether an address meets the conditions on `field`.

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use super::packet::Path;
-use super::{Action, Chain, ConnectionState, Inbound, Rule, Ruleset, Syntax};
+use super::{Action, Chain, ConnectionState, Field, Inbound, Rule, Ruleset, Syntax};
 use crate::addr::Endpoint;
 use crate::ipvs::table::Protocol;
 
@@ -71,21 +71,6 @@ impl Ruleset {
         let (chain, outcomes) =
             chains.find(|(chain, outcomes)| outcomes.limited_by.is_some() && outcomes.may_drop_in(chain))?;
         Some(self.dropped(chain, outcomes.limited_by, outcomes))
-    }
-
-    /// Returns true if a rule may harm the later packets of a TCP connection that has passed, because they have the state NEW
-    /// but no SYN. The order of the rules is ignored, so an exception for these packets does not change the result.
-    pub fn singles_out_later_packets(&self, opening: &Inbound<'_>) -> bool {
-        let later = opening.later(ConnectionState::New);
-        self.rules().any(|rule| {
-            let [meets_opening, meets_later] =
-                [opening, &later].map(|packet| packet.matches(rule) != Some(false));
-            match rule.action {
-                _ if meets_later && rule.limits_a_state() => true,
-                Action::Accept => meets_opening && !meets_later,
-                _ => meets_later && !meets_opening,
-            }
-        })
     }
 
     /// Returns the chains that may give a service's replies another source address than the VIP.
@@ -222,9 +207,19 @@ struct Outcomes<'a> {
     translated_by: Option<&'a Rule>,
     /// The last rule that may count the packet against a limit for one state of connection tracking.
     limited_by: Option<&'a Rule>,
+    /// The last limit of any kind, because the rule that calls its chain may test the state.
+    any_limit: Option<&'a Rule>,
 }
 
-impl Outcomes<'_> {
+impl<'a> Outcomes<'a> {
+    /// Records a limit that the packet reaches `through` a rule of the current chain.
+    fn note_limit(&mut self, limit: &'a Rule, through: &Rule) {
+        self.any_limit = Some(limit);
+        if through.tests(Field::State) {
+            self.limited_by = Some(limit);
+        }
+    }
+
     fn may_drop_in(&self, base: &Chain) -> bool {
         self.dropped_by.is_some() || self.may_return && base.drops_by_default
     }
@@ -244,8 +239,8 @@ impl<'a> Traversal<'a, '_> {
         let mut outcomes = Outcomes::default();
         for rule in chain.parsed_rules() {
             let is_match = self.packet.matches(rule);
-            if is_match.is_none() && rule.limits_a_state() {
-                outcomes.limited_by = Some(rule);
+            if is_match.is_none() && rule.is_limit() {
+                outcomes.note_limit(rule, rule);
             }
             match &rule.action {
                 _ if is_match == Some(false) => continue,
@@ -268,6 +263,9 @@ impl<'a> Traversal<'a, '_> {
                     outcomes.dropped_by = called.dropped_by.or(outcomes.dropped_by);
                     outcomes.translated_by = called.translated_by.or(outcomes.translated_by);
                     outcomes.limited_by = called.limited_by.or(outcomes.limited_by);
+                    if let Some(limit) = called.any_limit {
+                        outcomes.note_limit(limit, rule);
+                    }
                     if called.may_return && matches!(rule.action, Action::Jump(_)) {
                         continue;
                     }
