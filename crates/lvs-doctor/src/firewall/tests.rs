@@ -161,6 +161,8 @@ fn service_with_an_allow_list_is_not_opened() {
         ),
         (Tool::Iptables, filter_table("INPUT -m set --match-set pairs src,dst -j ACCEPT")),
         (Tool::Iptables, filter_table("INPUT -p tcp --sport 1:1023 --dport 80 -j ACCEPT")),
+        (Tool::Iptables, filter_table("INPUT -i eth1 -m iprange --dst-range 10.0.0.90-10.0.0.110 -j ACCEPT")),
+        (Tool::Iptables, filter_table("INPUT -m set --match-set vips dst -j WEB; WEB -s 10.0.0.8 -j ACCEPT")),
         (Tool::Iptables, filter_table("INPUT -i lo -p tcp --dport 80 -j ACCEPT")),
         (Tool::Ufw, filter_table(&format!("{ufw} -s 10.0.0.8 -p tcp --dport 80 -j ACCEPT"))),
         (Tool::Nftables, inet_table("filter", "ip saddr @staff tcp dport { 22, 80 } accept", "")),
@@ -181,6 +183,7 @@ fn rules_for_other_traffic_or_all_clients_cause_no_warning() {
         "INPUT -s 10.0.0.8 -p tcp --dport 80 -j ACCEPT; INPUT -p tcp --dport 80 -j ACCEPT",
         "INPUT -j GATE; GATE -s 10.0.0.8 -j RETURN; GATE -j DROP",
         "INPUT -i eth1 -j DROP",
+        "INPUT -m set --match-set KUBE-CLUSTER-IP dst,dst -j ACCEPT",
         "INPUT -m iprange --dst-range 224.0.0.1-224.0.0.255 -j ACCEPT",
     ] {
         assert_eq!(outcome(Tool::Iptables, &filter_table(rules)), (true, String::new()), "{rules}");

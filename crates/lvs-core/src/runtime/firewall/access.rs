@@ -7,8 +7,8 @@ use super::{Action, Chain, Field, Inbound, Rule, Ruleset};
 /// What nft lists for a condition of iptables that it cannot translate.
 const UNTRANSLATED: &str = "xt match";
 /// Parts of the conditions that are not parsed, but may select a service, such as concatenations.
-const DESTINATION_TESTS: [&str; 6] =
-    ["dport", "daddr .", ". ip daddr", ". ip6 daddr", "--ports", UNTRANSLATED];
+const DESTINATION_TESTS: [&str; 8] =
+    ["dport", "daddr .", ". ip daddr", ". ip6 daddr", "--ports", "src,dst", "dst,src", UNTRANSLATED];
 
 /// A rule that opens a port or an address to some clients.
 #[derive(Clone, Debug)]
@@ -64,13 +64,8 @@ struct Route {
 impl Route {
     /// Adds the conditions of a rule. Returns `None` if no client's packet meets them.
     fn through(mut self, rule: &Rule, packet: &Inbound<'_>) -> Option<Self> {
-        // A range or an ipset of destinations makes an allow list only together with sources.
-        let pairs_hosts =
-            rule.has_unknown(&["dst"]) && (rule.tests(Field::Source) || rule.text.contains("src"));
-        self.names_service |= rule.tests(Field::Destination)
-            || rule.tests(Field::Port)
-            || rule.has_unknown(&DESTINATION_TESTS)
-            || pairs_hosts;
+        self.names_service |=
+            rule.tests(Field::Destination) || rule.tests(Field::Port) || rule.has_unknown(&DESTINATION_TESTS);
         for condition in &rule.matches {
             match (condition, packet.meets(condition)) {
                 (_, Some(true)) => continue,

@@ -5,7 +5,7 @@ use super::values::{Field, first_port, tcp_flags};
 use crate::text::integer::decimal_or_hex;
 
 /// The extensions that match every packet unless they have options.
-const PLAIN_EXTENSIONS: [&str; 12] = [
+const PLAIN_EXTENSIONS: [&str; 13] = [
     "tcp",
     "udp",
     "sctp",
@@ -18,6 +18,7 @@ const PLAIN_EXTENSIONS: [&str; 12] = [
     "pkttype",
     "comment",
     "set",
+    "iprange",
 ];
 
 /// Returns `None` for a rule that only counts or logs.
@@ -56,6 +57,7 @@ pub(super) fn parse(text: &str) -> Option<Rule> {
             }),
             "--match-set" => matches.push(match words.nth(1)? {
                 "src" => Match::parse(Field::Source, is_negated, "@set"),
+                "dst" | "dst,dst" => Match::parse(Field::Destination, is_negated, "@set"),
                 _ => Match::Unknown,
             }),
             _ => match field(option) {
@@ -74,8 +76,8 @@ fn field(option: &str) -> Option<Field> {
         "-i" => Field::InInterface,
         "-o" => Field::OutInterface,
         "-p" => Field::Protocol,
-        "-s" => Field::Source,
-        "-d" => Field::Destination,
+        "-s" | "--src-range" => Field::Source,
+        "-d" | "--dst-range" => Field::Destination,
         "--mac-source" => Field::SourceMac,
         "--dport" | "--dports" => Field::Port,
         "--sport" | "--sports" => Field::SourcePort,
