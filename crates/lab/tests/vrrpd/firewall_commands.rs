@@ -145,6 +145,12 @@ fn each_table_is_read_with_the_tool_that_shows_all_of_its_conditions() {
         ("nftables", table("ct state established accept; ip saddr 10.0.0.9 drop")),
         (
             "nftables",
+            "nft 'table ip filter { chain INPUT { type filter hook input priority 0; policy drop; \
+             ip saddr 10.0.0.8 ip daddr 10.0.0.90-10.0.0.110 accept; }; }'"
+                .to_owned(),
+        ),
+        (
+            "nftables",
             "nft 'table ip filter { chain input { type filter hook input priority 0; policy drop; \
              ip saddr 10.0.0.9 drop; }; }'"
                 .to_owned(),

@@ -30,7 +30,7 @@ pub fn rulesets() -> Option<Rulesets> {
     for table in nft::tables().ok()? {
         if let Some(saved) = saved_table(&table) {
             rules.saved.push(saved);
-        } else if let Some(text) = output("nft", &["-a", "-nn", "list", "table", table.family, &table.name]) {
+        } else if let Some(text) = listed_table(&table) {
             rules.nft.get_or_insert_default().push_str(&text);
         } else if !table.is_own && ["inet", "ip", "ip6"].contains(&table.family) {
             return None;
@@ -74,7 +74,23 @@ fn saved_table(table: &nft::Table) -> Option<(Family, String)> {
     };
     // For a table with other rules or chains than its own, the tool prints a comment, and perhaps an empty table.
     let text = output(tool, &["-t", &table.name])?;
-    (!text.lines().any(|line| line.starts_with("# Table "))).then_some((family, text))
+    if text.lines().any(|line| line.starts_with("# Table ")) {
+        return None;
+    }
+    // It also lists a range of addresses that nft has loaded as its last address.
+    let hides_range = table.name == "filter"
+        && !text.contains("-m iprange")
+        && listed_table(table).is_some_and(|listed| has_address_range(&listed));
+    (!hides_range).then_some((family, text))
+}
+
+fn listed_table(table: &nft::Table) -> Option<String> {
+    output("nft", &["-a", "-nn", "list", "table", table.family, &table.name])
+}
+
+fn has_address_range(listed: &str) -> bool {
+    let words: Vec<_> = listed.split_whitespace().filter(|word| *word != "!=").collect();
+    words.windows(2).any(|pair| ["saddr", "daddr"].contains(&pair[0]) && pair[1].contains('-'))
 }
 
 fn output(tool: &str, args: &[&str]) -> Option<String> {
