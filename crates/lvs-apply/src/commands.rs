@@ -10,6 +10,7 @@ use std::{io, thread};
 use lvs_core::runtime::cli::WaitError;
 use lvs_core::sys::clock;
 use lvs_core::sys::process::sibling;
+use lvs_core::sys::resolver;
 use lvs_core::time::Time;
 use lvs_protocol::options_file::QueryError;
 use lvs_protocol::running_table::WriteError;
@@ -62,6 +63,7 @@ pub(crate) enum CommandError {
 fn command(program: &str, args: &[impl AsRef<str>]) -> Command {
     let mut command = Command::new(sibling::program(program));
     command.args(args.iter().map(AsRef::as_ref)).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command.envs([resolver::wait_variable()]);
     command
 }
 

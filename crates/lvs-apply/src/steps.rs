@@ -6,13 +6,16 @@ use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
+use lvs_core::rule::Names;
 use lvs_core::runtime::cli::{Wait, WaitError};
 use lvs_core::runtime::config::addresses;
 use lvs_core::sys::clock;
 use lvs_core::sys::process::deployment::Deployment;
+use lvs_core::sys::resolver::{self, Lookups};
 use lvs_protocol::checksums::Part;
 use lvs_protocol::doctor::Report as Diagnosis;
 use lvs_protocol::options_file::vrrpd_socket_name;
+use lvs_protocol::running_table::loaded_hosts;
 use lvs_protocol::tcpcheck;
 use lvs_protocol::vrrpd::Report as VrrpStatus;
 
@@ -34,6 +37,7 @@ const CONFIRMATION_INTERVAL: Duration = Duration::from_millis(200);
 const MIN_SETTLING_TIME: Duration = Duration::from_secs(5);
 /// The first diagnosis and that wait share this time. lvs-doctor takes up to 5 s, so the diagnosis adds at most 15 s.
 const MAX_TIME_BEFORE_SECOND_DIAGNOSIS: Duration = Duration::from_secs(10);
+const LOOKUP_TIME_AFTER_FAILURE: Duration = Duration::from_millis(200);
 
 /// What the tests were about.
 pub(crate) struct Tested<'a> {
@@ -83,6 +87,7 @@ pub(crate) fn test<'a>(
     candidates: Option<&'a Candidates>,
     report: &mut Report,
 ) -> Result<Tested<'a>, CommandError> {
+    await_name_server();
     let files = Files::read()?;
     let known_edits = unsaved_edits::read();
     let director = read_director(candidates.map(Candidates::directory))?;
@@ -129,6 +134,15 @@ pub(crate) fn test<'a>(
     report.tests.extend(verdicts.into_iter().map(|verdict| verdict.under(mode)));
     tested.probed = probed;
     Ok(tested)
+}
+
+/// Looks up the host names of the running table, so that not every command of the run waits for a name that fails.
+fn await_name_server() {
+    let names = Lookups::cached();
+    names.prefetch(&loaded_hosts().into_keys().collect());
+    if names.has_failed() {
+        resolver::limit_wait(LOOKUP_TIME_AFTER_FAILURE);
+    }
 }
 
 /// Runs the tests that only candidates get. For files that were edited in place, the diagnosis finds these problems.

@@ -19,6 +19,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::clock::sleep;
 use lvs_core::sys::kernel_version::KernelVersion;
 use lvs_core::sys::process::deployment::Deployment;
+use lvs_core::sys::resolver;
 use lvs_core::time::Time;
 use lvs_protocol::doctor::Code;
 use lvs_protocol::ipvs_sysctl::IpvsSysctl;
@@ -34,7 +35,7 @@ use crate::subprocess::Job;
 
 /// The time limit for all subprocesses, which keeps a run under 5 seconds. Unfinished checks are reported as unknown.
 const TIME_LIMIT: Duration = Duration::from_millis(4700);
-/// How long to wait for a daemon's status, which names its configuration file, before starting the other commands.
+/// How long to wait for a daemon's status, which names its configuration file, and then for the host names in that file.
 const CONFIG_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum delay from the start of the run to the second `vrrpd status` call.
 const MAX_SAMPLE_DELAY: Duration = Duration::from_millis(3500);
@@ -50,6 +51,7 @@ const RULES_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence> {
     let start = clock::now();
     let deadline = start + TIME_LIMIT;
+    resolver::limit_wait(CONFIG_LOOKUP_TIMEOUT);
     let mut daemons = find_daemons();
     let mut vrrp = start_status::<VrrpStatus>("vrrpd", &daemons);
     let mut checks = start_status::<CheckStatus>("tcpcheck", &daemons);

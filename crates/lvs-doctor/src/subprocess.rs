@@ -8,6 +8,7 @@ use std::{env, thread};
 
 use lvs_core::sys::clock;
 use lvs_core::sys::process::sibling;
+use lvs_core::sys::resolver;
 use lvs_core::time::Time;
 use serde::de::DeserializeOwned;
 
@@ -40,6 +41,7 @@ impl<T: DeserializeOwned> Job<T> {
         let name = format!("{program} {}", words.join(" "));
         let mut command = Command::new(sibling::program(program));
         command.args(args).arg("--json").stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.envs([resolver::wait_variable()]);
         // The PATH of cron and of monitoring agents often lacks the directories of nft and iptables.
         command.env("PATH", env::var("PATH").unwrap_or_else(|_| "/usr/bin".to_owned()) + ":/usr/sbin:/sbin");
         let start = clock::now();

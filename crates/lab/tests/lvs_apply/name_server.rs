@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, UdpSocket};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
+use std::time::Duration;
 
 use lab::{Host, SECONDS};
 
@@ -14,6 +15,8 @@ const TYPE_A: [u8; 2] = [0, 1];
 pub(crate) struct Zone {
     /// The questions for other names get no response.
     pub addresses: BTreeMap<String, Vec<Ipv4Addr>>,
+    /// The time that each response takes.
+    pub delay: Duration,
     /// The number of questions for anything but IPv4 addresses.
     pub other_questions: usize,
 }
@@ -35,9 +38,13 @@ impl NameServer {
             let mut query = [0; 512];
             while let Some(zone) = served.upgrade() {
                 let Ok((length, client)) = socket.recv_from(&mut query) else { continue };
-                if let Some(response) = zone.lock().expect("the zone").respond(&query[..length]) {
+                let mut zone = zone.lock().expect("the zone");
+                let Some(response) = zone.respond(&query[..length]) else { continue };
+                let (socket, delay) = (socket.try_clone().expect("a socket"), zone.delay);
+                thread::spawn(move || {
+                    lab::pause(delay);
                     socket.send_to(&response, client).expect("a response");
-                }
+                });
             }
         });
         Self(zone)

@@ -185,6 +185,24 @@ fn name_gets_the_first_ipv4_address_as_with_ipvsadm() {
     assert_eq!(dns.zone().other_questions, 0);
 }
 
+#[test]
+fn slow_name_server_does_not_hide_a_new_address() {
+    let (mut cluster, host) = with_names("10.0.0.1 web1.example\n");
+    let dns = NameServer::start(&host, "timeout:5");
+    let move_to =
+        |last| dns.zone().addresses.insert("web2.example".to_owned(), vec![Ipv4Addr::new(10, 0, 0, last)]);
+    move_to(2);
+    cluster.add_server(3, &[VIP]);
+    cluster.start();
+
+    dns.zone().delay = 2 * SECONDS;
+    move_to(3);
+
+    assert_eq!(host.run("ipvsctl diff /etc/lvs/rules").status, 1);
+    lvs_apply(&host, "--yes", "applied");
+    wait_for_table(&host, &cluster.files.with_servers(&[1, 3]).rules());
+}
+
 /// Boots a director whose rules have 100 named servers, which are all addresses of the first real server.
 fn with_many_names(resolver_options: &str) -> (Cluster, Host, NameServer) {
     let (cluster, host) = with_names("");

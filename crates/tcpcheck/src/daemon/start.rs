@@ -22,7 +22,7 @@ use lvs_core::sys::clock::sleep;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::process::{memory, sched_mlock};
-use lvs_core::sys::resolver::Hosts;
+use lvs_core::sys::resolver::{self, Hosts};
 use lvs_core::sys::{clock, run_dir};
 use lvs_core::text::pluralize;
 use lvs_protocol::ipvs_sysctl::{IpvsSysctl, Layout};
@@ -53,12 +53,16 @@ use crate::notify::events_output::EventOutput;
 use crate::rules::{self, HostServices, Rules};
 use crate::scale_out::by_vip::LocalVips;
 
+/// The wait for a host name that has an address. The daemon repeats a slower lookup in the background.
+const LOOKUP_TIME: Duration = Duration::from_secs(1);
+
 /// Runs `tcpcheck watch` and returns 0 after a normal stop. Fails on invalid arguments or files, and on system errors.
 pub(crate) fn run(args: WatchArgs) -> anyhow::Result<u8> {
     let args = &if is_second_daemon(&args) { args } else { args.with_implied() };
     if let Some(conflict) = args.conflict() {
         return Err(UsageError(conflict.message).into());
     }
+    resolver::limit_wait(LOOKUP_TIME);
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
     let (rules, parsed, hosts) = load(args)?;
     print_warnings(&args.warnings(&parsed));

@@ -19,10 +19,19 @@ const STACK_BYTES: usize = 256 << 10;
 
 /// The latest lookup of a name.
 enum Status {
-    /// It began at this time.
-    Pending(Time),
+    /// It began at this time, after one that found these addresses.
+    Pending(Time, Vec<Ipv4Addr>),
     /// It has found these addresses, or none.
     Done(Vec<Ipv4Addr>),
+}
+
+/// The addresses of a name.
+#[derive(Default)]
+pub(super) struct Found {
+    /// The result of the latest lookup. It is empty if that has failed, or has no result yet.
+    pub latest: Vec<Ipv4Addr>,
+    /// The result before it, while there is no new one. It may have come too late for the load that asked.
+    pub earlier: Vec<Ipv4Addr>,
 }
 
 static STATUSES: Mutex<BTreeMap<String, Status>> = Mutex::new(BTreeMap::new());
@@ -37,11 +46,13 @@ pub(super) fn start<'a>(names: impl Iterator<Item = &'a str>, is_outdated: impl 
     let (now, mut queue) = (clock::now(), Vec::new());
     let mut statuses = statuses();
     for name in names {
-        if statuses.get(name).is_none_or(|status| matches!(status, Status::Done(found) if is_outdated(found)))
-        {
-            statuses.insert(name.to_owned(), Status::Pending(now));
-            queue.push(name.to_owned());
-        }
+        let earlier = match statuses.get(name) {
+            None => Vec::new(),
+            Some(Status::Done(found)) if is_outdated(found) => found.clone(),
+            Some(_) => continue,
+        };
+        statuses.insert(name.to_owned(), Status::Pending(now, earlier));
+        queue.push(name.to_owned());
     }
     drop(statuses);
 
@@ -64,18 +75,18 @@ fn finish(name: String) {
     HAS_RESULT.notify_all();
 }
 
-/// Returns the addresses that the latest lookup has found. There are none if it has run for `timeout` without a result.
-pub(super) fn wait(name: &str, timeout: Option<Duration>) -> Vec<Ipv4Addr> {
+/// Waits until the latest lookup of a name has a result, or has run for `timeout`.
+pub(super) fn wait(name: &str, timeout: Option<Duration>) -> Found {
     let mut statuses = statuses();
     loop {
-        let began = match statuses.get(name) {
-            Some(Status::Pending(began)) => *began,
-            Some(Status::Done(addresses)) => return addresses.clone(),
-            None => return Vec::new(),
+        let (began, earlier) = match statuses.get(name) {
+            Some(Status::Pending(began, earlier)) => (*began, earlier.clone()),
+            Some(Status::Done(addresses)) => return Found { latest: addresses.clone(), ..Found::default() },
+            None => return Found::default(),
         };
         statuses = match timeout.map(|timeout| timeout.saturating_sub(clock::now().since(began))) {
             None => HAS_RESULT.wait(statuses).unwrap_or_else(PoisonError::into_inner),
-            Some(Duration::ZERO) => return Vec::new(),
+            Some(Duration::ZERO) => return Found { earlier, ..Found::default() },
             Some(rest) => HAS_RESULT.wait_timeout(statuses, rest).unwrap_or_else(PoisonError::into_inner).0,
         };
     }

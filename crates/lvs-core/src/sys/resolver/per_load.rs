@@ -7,17 +7,11 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::{Mutex, OnceLock, PoisonError};
-use std::time::Duration;
 
-use super::{background, lookup};
+use super::background::{self, Found};
+use super::{lookup, patience};
 use crate::ipvs::table::Protocol;
 use crate::rule::Names;
-
-/// The time for a name without an address. The C library asks the second name server only after 5 seconds.
-const TIMEOUT: Duration = Duration::from_secs(7);
-/// The time for a name that has an address in the running table. It is short, because lvs-apply runs several commands that
-/// load the file, and the daemon repeats these lookups without a limit.
-const TIMEOUT_IF_LOADED: Duration = Duration::from_secs(1);
 
 /// The address of each host name of a rules file.
 pub type Hosts = BTreeMap<String, Ipv4Addr>;
@@ -37,8 +31,11 @@ pub fn set_loaded_hosts(read: fn() -> Hosts) {
 enum Scope {
     #[default]
     All,
+    /// Those that this process has not looked up yet.
     NotAsked,
+    /// The same, except for the names of the running table.
     NotLoaded,
+    /// Those whose latest lookup has failed.
     NotResolved,
 }
 
@@ -114,15 +111,15 @@ impl Lookups {
         let timeout = match (self.scope, loaded) {
             (Scope::NotLoaded, Some(address)) => return Answer::Resolved(address),
             (Scope::NotResolved, _) => None,
-            (_, Some(_)) => Some(TIMEOUT_IF_LOADED),
-            (_, None) => Some(TIMEOUT),
+            (_, Some(_)) => Some(patience::timeout_if_loaded()),
+            (_, None) => Some(patience::TIMEOUT),
         };
-        let addresses = background::wait(name, timeout);
+        let Found { latest: addresses, earlier } = background::wait(name, timeout);
 
         let mut latest = LATEST.lock().unwrap_or_else(PoisonError::into_inner);
         let known = loaded.or(latest.get(name).copied());
         let Some(address) = select(&addresses, known) else {
-            return known.map_or(Answer::Failed, Answer::Kept);
+            return select(&earlier, known).or(known).map_or(Answer::Failed, Answer::Kept);
         };
         latest.insert(name.to_owned(), address);
         Answer::Resolved(address)
