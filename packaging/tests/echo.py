@@ -5,6 +5,8 @@
   echo.py hold ADDRESS PORT     for each line of input: tests all connections, opens more, and prints how many were lost
   echo.py request ADDRESS 443   keeps making new connections, and prints the header X-Server of each response, or "failed"
   echo.py request ADDRESS 443 FIRST_PORT      the same with consecutive source ports, so that none is used twice
+  echo.py serve-ticks ADDRESS PORT            sends a byte at intervals to each client
+  echo.py count-ticks ADDRESS PORT            connects once; for each line of input, prints how many connections get no more bytes
   echo.py serve-udp ADDRESS PORT
   echo.py ask-udp ADDRESS PORT  fails unless a datagram is echoed
 """
@@ -20,6 +22,7 @@ BUSY_INTERVAL_SECONDS = 0.2
 # Retransmissions back off, so a connection that survives may take long to answer. A lost one is reset.
 TIMEOUT_SECONDS = 60
 REQUEST_TIMEOUT_SECONDS = 2
+TICK_INTERVAL_SECONDS = 2
 TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 TLS.check_hostname, TLS.verify_mode = False, ssl.CERT_NONE
 
@@ -98,6 +101,31 @@ async def serve(address: str, port: int) -> None:
     await (await asyncio.start_server(echo, address, port)).serve_forever()
 
 
+async def tick(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    while not writer.is_closing():
+        writer.write(b"x")
+        await asyncio.sleep(TICK_INTERVAL_SECONDS)
+
+
+async def serve_ticks(address: str, port: int) -> None:
+    await (await asyncio.start_server(tick, address, port)).serve_forever()
+
+
+async def is_ticking(reader: asyncio.StreamReader) -> bool:
+    try:
+        # The first read returns what has arrived earlier.
+        return all([await asyncio.wait_for(reader.read(65536), TIMEOUT_SECONDS) for _ in range(3)])
+    except (OSError, asyncio.TimeoutError):
+        return False
+
+
+async def count_ticks(address: str, port: int) -> None:
+    held = [await connect(address, port) for _ in range(2 * NEW_CONNECTIONS)]
+    while await asyncio.to_thread(sys.stdin.readline):
+        results = await asyncio.gather(*(is_ticking(reader) for reader, _ in held))
+        print(f"{results.count(False)} lost of {len(held)}", flush=True)
+
+
 def udp_socket(address: str) -> socket.socket:
     return socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM)
 
@@ -118,5 +146,13 @@ async def ask_udp(address: str, port: int) -> None:
 
 
 if __name__ == "__main__":
-    COMMANDS = {"serve": serve, "hold": hold, "request": request, "serve-udp": serve_udp, "ask-udp": ask_udp}
+    COMMANDS = {
+        "serve": serve,
+        "hold": hold,
+        "request": request,
+        "serve-ticks": serve_ticks,
+        "count-ticks": count_ticks,
+        "serve-udp": serve_udp,
+        "ask-udp": ask_udp,
+    }
     asyncio.run(COMMANDS[sys.argv[1]](sys.argv[2], *map(int, sys.argv[3:])))
