@@ -41,14 +41,13 @@ impl DrainList {
             let entries = old.entries().filter(|one| one.address() == IpAddr::V4(*from));
             moves.extend(entries.map(|one| (name, one, at_address(one, IpAddr::V4(*to)))));
         }
-        // The name may be that of a VIP, or of a server with another port. If names swap their addresses, the other director
-        // would restore the old drain beside the new one, so the drain stays with its address.
-        moves.retain(|(_, from, to)| {
-            configured.contains(to) && !has_new_owner(from.address(), &old.hosts, hosts)
-        });
+        // The name may be that of a VIP, or of a server with another port.
+        moves.retain(|(_, _, to)| configured.contains(to));
 
-        for (_, from, _) in moves.iter().filter(|(_, from, _)| !configured.contains(from)) {
-            self.forget(*from);
+        for (_, from, _) in &moves {
+            if !configured.contains(from) || has_new_owner(from.address(), &old.hosts, hosts) {
+                self.forget(*from);
+            }
         }
         let mut lines = Vec::new();
         for (name, from, to) in moves {
@@ -128,7 +127,7 @@ mod tests {
             ("10.0.0.1:80 now\n", [&[1, 2], &[1, 2], &[3, 2]], "10.0.0.3:80 now\n"),
             ("10.0.0.1\n", [&[1, 2], &[1, 3], &[1, 4]], "10.0.0.1\n"),
             // The names swap their addresses.
-            ("10.0.0.1\n", [&[1, 2], &[1, 2], &[2, 1]], "10.0.0.1\n"),
+            ("10.0.0.1\n", [&[1, 2], &[1, 2], &[2, 1]], "10.0.0.2\n"),
             // Another name, or a number, keeps the old address in use.
             ("10.0.0.1\n", [&[1, 1], &[1, 1], &[3, 1]], "10.0.0.1\n10.0.0.3\n"),
             ("10.0.0.9\n", [&[9, 2], &[9, 2], &[3, 2]], "10.0.0.3\n10.0.0.9\n"),
