@@ -30,7 +30,7 @@ impl<'a> FileNames<'a> {
         let first = outdated.next()?;
         let address = self.resolver.host(first)?;
         let mut message =
-            format!("the host name '{first}' does not resolve, and keeps the address {address}");
+            format!("the host name '{first}' does not resolve yet, and uses the address {address} meanwhile");
         match outdated.count() {
             0 => {}
             1 => message += "; 1 other name keeps its address too",
