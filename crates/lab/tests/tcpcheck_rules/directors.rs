@@ -119,8 +119,8 @@ fn each_kind_of_difference_is_reported_on_both_until_it_ends() {
         expect_on_both(&twins, "equal");
     }
 
-    // The tables are now empty, and the backup is in maintenance.
-    twins[1].host.ok("vrrpd release");
+    // The tables are now empty, so the VIP may have moved to the second director, which then has no successor.
+    twins[1].host.ok("vrrpd release --force");
     twins[1].restart_tcpcheck("--interval 4 --retries 0");
     twins[0].expect(&["10.0.0.102 different check_options"]);
     assert!(twins[0].host.ok("vrrpd status").contains("it differs in the check options"));
