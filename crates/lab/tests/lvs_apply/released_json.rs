@@ -1,6 +1,6 @@
 //! `--json` keeps the keys, types, statuses and codes of each release. Keys and entries may be added, and prose may change.
 //!
-//! tests/released/RELEASE holds the reports. Record them like the files of `upgrade.rs`, with `LVS_LAB_RELEASED`.
+//! tests/released/RELEASE holds the reports. Record them like the files of `upgrade/main.rs`, with `LVS_LAB_RELEASED`.
 
 use std::{env, fs};
 
