@@ -122,6 +122,22 @@ fn master_yields_if_only_its_own_checks_get_errors() {
 }
 
 #[test]
+fn release_is_refused_if_only_the_checks_of_the_backup_get_errors() {
+    let site = Site::new();
+    let _directors = site.start();
+    let [master, backup] = &site.hosts;
+    units::write_options(backup, &format!("{TCPCHECK_OPTIONS} --check-status 204"), VRRPD_OPTIONS);
+    backup.ok("vrrpd reload --all");
+    wait(TIMEOUT, "the backup's low priority", || backup.vrrpd_status().instances[0].priority == 1);
+
+    let release = master.run("vrrpd release");
+
+    assert!(release.status == 1 && master.holds(VIP), "{release}");
+    site.assert_stays_master(0, 5);
+    site.assert_served_by(BOTH_SERVERS);
+}
+
+#[test]
 fn master_yields_a_minute_after_its_tcpcheck_has_stopped() {
     let site = Site::new();
     let [master, _backup] = site.start();

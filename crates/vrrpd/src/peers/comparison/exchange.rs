@@ -73,8 +73,8 @@ impl Comparison {
         self.sockets.reconcile(&paths, host, poll, now);
         for (path, specs) in &destinations {
             let mut message = ChecksumMessage::new(address, checksums, specs);
-            let could_serve =
-                |i: &&Instance| i.is_serving && matches!(i.router.state(), State::Backup | State::Master);
+            // A release does not end the report. A backup whose checks fail would regain its priority, and accept the VIPs.
+            let could_serve = |i: &&Instance| i.is_serving && i.router.state() != State::Fault;
             instances.iter().filter(could_serve).for_each(|instance| message.set_serving(&instance.spec));
             let datagrams = message.encode();
             if let Err(e) = datagrams.iter().try_for_each(|datagram| self.sockets.send(path, datagram)) {
