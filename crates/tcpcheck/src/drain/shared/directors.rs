@@ -69,9 +69,15 @@ impl Directors {
 
     /// Records a known director's drains of servers that this one lacks. Returns true if one of them is news.
     pub(crate) fn record_foreign(&mut self, address: IpAddr, entries: &[DrainEntry], now: Time) -> bool {
-        let Some(Director { foreign, .. }) = self.0.get_mut(&address) else { return false };
+        let Some(Director { entries: shared, foreign, .. }) = self.0.get_mut(&address) else { return false };
         let mut news = Vec::new();
         for entry in entries {
+            // This director has had the entry and dropped it, as when a host name moves. If the other one did the same,
+            // each would repeat the other's repetition forever.
+            if let Some((_, received)) = shared.get_mut(&entry.server).filter(|(known, _)| known == entry) {
+                *received = now;
+                continue;
+            }
             // A resume matters only to replace the drain that this director has repeated.
             if entry.state.mode.is_none() && !foreign.contains_key(&entry.server) {
                 continue;
@@ -230,6 +236,20 @@ mod tests {
         directors.expire(at(10));
         assert!(!directors.record_foreign(sender, &resumes, at(10)));
         assert_eq!(directors.foreign_drains(), []);
+    }
+
+    #[test]
+    fn dropped_drain_is_not_repeated() {
+        let (sender, mut directors) = (IpAddr::from([10, 0, 0, 101]), Directors::default());
+        let drains = DrainList::parse("10.0.0.1\n").0.shared_entries();
+        directors.record(sender, &drains, at(0));
+
+        for seconds in (2..30).step_by(2) {
+            directors.expire(at(seconds));
+            directors.record(sender, &[], at(seconds));
+            directors.record_foreign(sender, &drains, at(seconds));
+            assert_eq!(directors.foreign_drains(), [], "at {seconds} s");
+        }
     }
 
     #[test]
