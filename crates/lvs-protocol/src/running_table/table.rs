@@ -139,16 +139,16 @@ impl RunningTable {
         (self.rules, self.cleared) = (self.saved.clone(), None);
     }
 
-    /// Returns the unsaved edits that `other` lacks.
+    /// Returns the unsaved edits that `other` lacks. It may change further settings of an edited entry, or delete it.
     pub fn edits_missing_from(&self, other: &Table) -> Vec<Op> {
-        let mut edits = self.unsaved_edits();
-        if !edits.is_empty() {
-            let table = self.table();
-            let different: BTreeSet<_> =
-                changes(other, &table, &Scope::Everything).map(|op| target(&op)).collect();
-            edits.retain(|op| different.contains(&target(op)));
+        if !self.has_unsaved_edits() {
+            return Vec::new();
         }
-        edits
+        let (saved, table) = (self.saved_table(), self.table());
+        let different: BTreeSet<_> =
+            changes(other, &table, &Scope::Everything).map(|op| target(&op)).collect();
+        let edits = changes(&saved, &table, &Scope::Everything);
+        edits.filter(|op| different.contains(&target(op)) && is_undone(op, &saved, other)).collect()
     }
 
     /// Reads the rules file. Returns `None` if it is unreadable or has errors.
@@ -239,10 +239,15 @@ impl RunningTable {
         in_kernel: &BTreeSet<ServiceKey>,
     ) -> Result<Vec<Op>, EmptyFile> {
         self.undo_clear();
-        let text = rule_text(&file.table);
-        if text.is_empty() && !self.rules.is_empty() {
+        if file.table.services.is_empty() && !self.rules.is_empty() {
             return Err(EmptyFile(self.file.clone()));
         }
+        let mut loaded = file.table.clone();
+        if has_errors(file) {
+            // What stays would otherwise count as an unsaved edit, which a save would write back.
+            add_missing(&mut loaded, self.saved_table());
+        }
+        let text = rule_text(&loaded);
         if text == self.saved && self.is_editable {
             return Ok(Vec::new());
         }
@@ -302,6 +307,36 @@ fn target(op: &Op) -> (Option<ServiceKey>, Option<Endpoint>) {
             (Some(key), Some(server))
         }
         _ => (op.service().copied(), None),
+    }
+}
+
+/// Returns true if `other`, whose entry differs from the edited one, takes back what `edit` has changed in `saved`.
+fn is_undone(edit: &Op, saved: &Table, other: &Table) -> bool {
+    fn is_lost<T: PartialEq>(old: &T, edited: &T, new: &T) -> bool {
+        edited != old && edited != new
+    }
+
+    let entries = edit.service().and_then(|key| saved.services.get(key).zip(other.services.get(key)));
+    match edit {
+        Op::EditService(_, edited) => entries.is_some_and(|(old, new)| {
+            let (old, new) = (&old.service, &new.service);
+            is_lost(&old.scheduler, &edited.scheduler, &new.scheduler)
+                || is_lost(&old.flags, &edited.flags, &new.flags)
+                || is_lost(&old.persistence, &edited.persistence, &new.persistence)
+                || is_lost(&old.netmask, &edited.netmask, &new.netmask)
+                || is_lost(&old.engine, &edited.engine, &new.engine)
+        }),
+        Op::EditServer(_, endpoint, edited) => {
+            let servers =
+                entries.and_then(|(old, new)| old.servers.get(endpoint).zip(new.servers.get(endpoint)));
+            servers.is_some_and(|(old, new)| {
+                is_lost(&old.forward, &edited.forward, &new.forward)
+                    || is_lost(&old.weight, &edited.weight, &new.weight)
+                    || is_lost(&old.upper, &edited.upper, &new.upper)
+                    || is_lost(&old.lower, &edited.lower, &new.lower)
+            })
+        }
+        _ => true,
     }
 }
 

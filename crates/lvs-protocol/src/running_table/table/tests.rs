@@ -38,6 +38,32 @@ fn file_with_a_bad_line_removes_nothing() {
 }
 
 #[test]
+fn server_that_a_bad_line_has_kept_is_no_edit() {
+    let mut running = RunningTable::new("rules".into(), true);
+    merge(&mut running, &rules(&[1, 2])).unwrap();
+    merge(&mut running, &(rules(&[1]) + "-a -t oops\n")).unwrap();
+
+    assert_eq!(merge(&mut running, &rules(&[1, 3])).unwrap(), (rules(&[1, 3]), vec![]));
+}
+
+#[test]
+fn edit_of_a_server_is_lost_only_if_the_file_has_another_value() {
+    let with_server = |settings: &str| rules(&[1]) + &format!("-a -t 10.0.0.100:80 -r 10.0.0.2 {settings}\n");
+    let mut running = RunningTable::new("rules".into(), true);
+    merge(&mut running, &with_server("-w 1")).unwrap();
+    running.set_table(&parse_rules(&with_server("-w 0")));
+
+    for (file, lost) in [
+        (with_server("-w 1 -x 9"), 1),
+        (with_server("-w 2"), 1),
+        (with_server("-w 0 -x 9"), 0),
+        (rules(&[1]), 0),
+    ] {
+        assert_eq!(running.edits_missing_from(&parse_rules(&file)).len(), lost, "{file}");
+    }
+}
+
+#[test]
 fn file_without_rules_is_refused() {
     assert!(merge(&mut edited(), "# nothing\n").is_err());
 }
