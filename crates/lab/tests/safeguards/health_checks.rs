@@ -85,7 +85,7 @@ fn drain_of_all_servers_moves_nothing() {
 }
 
 #[test]
-fn errors_and_refusals_of_all_servers_do_not_move_the_vip_to_keepalived() {
+fn outage_of_all_servers_does_not_move_the_vip_to_keepalived() {
     let mut site = Site::new();
     let [ours, theirs] = &site.hosts.clone();
     let _director = Director::start(ours);
@@ -105,6 +105,14 @@ fn errors_and_refusals_of_all_servers_do_not_move_the_vip_to_keepalived() {
         programs.clear();
     }
     site.assert_stays_master(0, 20);
+
+    for (server, _) in &site.servers {
+        server.ok("ip link set ens192 down");
+    }
+    wait(2 * TIMEOUT, "the end of the last contact", || {
+        safeguard(ours, FollowChecks).to_string().contains("are silent")
+    });
+    site.assert_stays_master(0, 15);
 }
 
 #[test]

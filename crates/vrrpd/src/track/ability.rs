@@ -40,6 +40,18 @@ pub(super) enum KernelTable {
     Empty,
 }
 
+/// Which directors have had a healthy server since vrrpd started. It only advances.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum History {
+    /// This director has no connections to lose.
+    #[default]
+    NeverServed,
+    /// Any peer is one that reports nothing, such as keepalived. It would take the VIPs even in an outage that it shares,
+    /// and reset the connections.
+    ServedAlone,
+    PeerHasServed,
+}
+
 /// What tcpcheck has published. Its files outlast the daemon.
 #[derive(Debug, Default)]
 pub(super) struct CheckReport {
@@ -50,6 +62,7 @@ pub(super) struct CheckReport {
     pub(super) has_running_table: bool,
     /// True if tcpcheck has not renewed `vips` for a minute, which is longer than a restart takes.
     pub(super) is_stale: bool,
+    pub(super) history: History,
 }
 
 /// The result for one instance.
@@ -67,7 +80,7 @@ pub(super) struct Assessment {
     pub(super) obstacle: Option<Obstacle>,
 }
 
-/// Why the checks do not decide. In the last three cases, another director that reports a healthy server takes over.
+/// Why the checks do not decide. In all but the first two cases, another director that reports a healthy server takes over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Obstacle {
     #[error("no 'tcpcheck watch --rules' runs here")]
@@ -78,6 +91,8 @@ pub(super) enum Obstacle {
     Stale,
     #[error("the servers answer with errors or refusals, but no other director reports a healthy one")]
     Errors,
+    #[error("the servers are silent, but no other director has ever reported a healthy one")]
+    Silence,
     #[error("no service is on a VIP, and no other director reports a healthy one")]
     NoService,
 }
@@ -137,6 +152,9 @@ pub(super) fn assess(setup: Setup, table: KernelTable, report: &CheckReport, vip
     let responds =
         |vip| report.vips.responding.contains(vip) || is_implied && report.vips.reached.contains(vip);
     if are_servers_down && !vips.iter().any(responds) {
+        if is_implied && report.history == History::ServedAlone {
+            return without_effect(Some(Ability::CanServe), Obstacle::Silence);
+        }
         let is_unchecked = vips.iter().any(|vip| report.vips.unchecked.contains(vip));
         return Assessment { is_unchecked, ..Assessment::new(Some(Ability::NoServer), TrackState::Down) };
     }
@@ -196,7 +214,7 @@ mod tests {
                     vips: VipReport::parse(served),
                     is_current,
                     has_running_table,
-                    is_stale: false,
+                    ..CheckReport::default()
                 };
                 let found = assess(setup, table, &report, &vips);
                 // A running table without a service on a VIP has a test of its own.
@@ -218,8 +236,13 @@ mod tests {
             ("10.0.0.9 down\n10.0.0.9 drained", true, false, Some(Obstacle::Drained)),
             ("10.0.0.8 up", true, false, Some(Obstacle::NoService)),
         ] {
-            let report =
-                CheckReport { vips: VipReport::parse(served), is_current: true, has_running_table, is_stale };
+            let report = CheckReport {
+                vips: VipReport::parse(served),
+                is_current: true,
+                has_running_table,
+                is_stale,
+                ..CheckReport::default()
+            };
             let found = assess(
                 Setup::Implied { has_rules_option: false },
                 HasServices,

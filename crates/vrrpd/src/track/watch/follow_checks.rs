@@ -26,7 +26,7 @@ use super::TrackChange;
 use super::table_probe::TableProbe;
 use crate::protocol::event::Ability;
 use crate::track::Kind;
-use crate::track::ability::{Assessment, CheckReport, KernelTable, Setup, assess, needs_table};
+use crate::track::ability::{Assessment, CheckReport, History, KernelTable, Setup, assess, needs_table};
 
 /// The kernel does not announce changes of the IPVS table, so it is polled.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -102,6 +102,9 @@ impl HealthCheckMonitor {
     }
 
     pub(super) fn set_serving_peer(&mut self, instance: &str, reports: Option<RangeInclusive<Time>>) {
+        if reports.is_some() {
+            self.report.history = History::PeerHasServed;
+        }
         match reports {
             Some(reports) => self.serving_peers.insert(instance.to_owned(), reports),
             None => self.serving_peers.remove(instance),
@@ -166,6 +169,9 @@ impl HealthCheckMonitor {
         let doubts = std::mem::take(&mut self.doubts);
         for Follower { instance, vips } in &self.followers {
             let mut assessment = assess(self.setup, self.table.state, &self.report, vips);
+            if assessment.is_serving {
+                self.report.history = self.report.history.max(History::ServedAlone);
+            }
             if assessment.is_in_doubt() {
                 let since = doubts.get(instance).copied().unwrap_or(now);
                 self.doubts.insert(instance.clone(), since);
