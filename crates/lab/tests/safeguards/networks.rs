@@ -3,6 +3,7 @@
 use lab::fixtures::readme_setup::RULES_FILE;
 use lab::fixtures::units;
 use lab::{Host, wait};
+use lvs_protocol::vrrpd::State;
 
 use crate::site::{Director, RULES, Site, TCPCHECK_OPTIONS, TIMEOUT, VIP, VRRPD_OPTIONS};
 
@@ -82,6 +83,17 @@ fn gateway_of_nat_servers_goes_to_the_inner_interface() {
     wait(TIMEOUT, "the gateway", || has_gateway(&master.host));
     assert!(!master.host.holds(GATEWAY) && !has_gateway(&backup.host));
     site.assert_served_by(&["r1", "r2"]);
+
+    let set_inner_link = |host: &Host, state: &str| {
+        lab.switch().ok(&format!("ip link set {} {state}", lab.port(host.name(), "ens224")));
+    };
+    let state = |host: &Host| host.vrrpd_status().instances[0].state;
+    set_inner_link(&backup.host, "down");
+    wait(TIMEOUT, "the backup's fault", || state(&backup.host) == State::Fault);
+    let release = master.host.run("vrrpd release");
+    assert!(release.status == 1 && master.host.holds(VIP), "{release}");
+    set_inner_link(&backup.host, "up");
+    wait(TIMEOUT, "the end of the fault", || state(&backup.host) == State::Backup);
 
     master.host.power_off();
     wait(TIMEOUT, "the failover", || backup.host.holds(VIP) && has_gateway(&backup.host));

@@ -1,5 +1,6 @@
 //! Configures one virtual router from command-line options instead of a file.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -186,8 +187,13 @@ impl RouterArgs {
         let host = read_host();
         let home = |vip: &Prefix| host.as_ref().and_then(|host| vip_subnets::home(vip.addr, interface, host));
         let vips = self.vip.iter().map(|vip| Vip::plain(home(vip).unwrap_or(interface), *vip)).collect();
+        let other_links: BTreeSet<_> = self.vip.iter().filter_map(home).map(str::to_owned).collect();
         let spec = Spec::new(&format!("vrid-{vrid}"), interface, vrid, group, params, advert_filter, vips);
-        Spec { sync_daemon: self.sync_connections.then(|| spec.implied_sync_daemon()), ..spec }
+        Spec {
+            sync_daemon: self.sync_connections.then(|| spec.implied_sync_daemon()),
+            other_links: Vec::from_iter(other_links),
+            ..spec
+        }
     }
 }
 
