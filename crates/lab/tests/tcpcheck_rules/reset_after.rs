@@ -425,6 +425,8 @@ fn read_only_sysctls_cost_a_warning_each_and_strand_no_sticky_client() {
     for warning in ["sysctl -w net.ipv4.vs.expire_nodest_conn=1", "expire_quiescent_template is read-only"] {
         assert_eq!(log.matches(warning).count(), 1, "{log}");
     }
+    assert!(!log.contains("resetting the connections"), "{log}");
+    assert!(!site.director.tcpcheck_status().safeguards[0].is_active());
 }
 
 #[test]

@@ -133,7 +133,7 @@ impl Sysctls {
         if !std::mem::replace(nodest, true) && control(ExpireNodestConn) == Control::Off {
             let command = set_permanently(ExpireNodestConn.name(), 1);
             log::warn!(
-                "cannot reset connections to failed servers: {ExpireNodestConn} is read-only; run: {command}"
+                "cannot reset connections to failed servers: {ExpireNodestConn} is read-only; on the host, run: {command}"
             );
         }
         if has_sticky_services

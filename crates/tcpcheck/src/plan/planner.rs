@@ -10,7 +10,7 @@ use lvs_protocol::tcpcheck::Drained;
 
 use super::decide::{SysctlPlan, plan};
 use super::entry::{Entry, wants_template};
-use super::facts::{Drain, EntryId, Health, Host, Server};
+use super::facts::{Control, Drain, EntryId, Health, Host, Server};
 use super::observation::{Listings, Observed, Reads};
 use super::table::{self, Layout, WantedTable};
 use super::watch_list::{Moves, WatchList, Watched};
@@ -146,7 +146,7 @@ impl Planner {
         let mut notes = Vec::new();
         for (server, entry) in self.servers.iter_mut().zip(plan.entries) {
             if server.entry != Some(entry) {
-                notes.extend(explain(monitor, server, entry, now));
+                notes.extend(explain(monitor, server, entry, host, now));
                 self.changed.insert(server.id.vs);
             }
             server.entry = Some(entry);
@@ -241,7 +241,7 @@ impl Planner {
 }
 
 /// Returns the log line about a server's new entry, if it needs one.
-fn explain(monitor: &Monitor, server: &Watched, entry: Entry, now: Time) -> Option<String> {
+fn explain(monitor: &Monitor, server: &Watched, entry: Entry, host: Host, now: Time) -> Option<String> {
     let (facts, endpoint) = (&server.facts, server.configured);
     let service = || name(monitor.services()[server.id.vs as usize].config());
     if entry == Entry::Serving {
@@ -253,7 +253,7 @@ fn explain(monitor: &Monitor, server: &Watched, entry: Entry, now: Time) -> Opti
 
     let is_reset = entry == Entry::Absent && facts.is_listed && facts.state.health == Health::Down;
     let waits = facts.policy.reset_after.is_some_and(|time| !time.is_zero());
-    if !is_reset || !waits || facts.state.drain == Some(Drain::Out) {
+    if !is_reset || !waits || host.nodest == Control::Off || facts.state.drain == Some(Drain::Out) {
         return None;
     }
     let reason = if !facts.has_time_left(now) {

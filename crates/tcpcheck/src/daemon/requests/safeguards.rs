@@ -1,10 +1,13 @@
 //! Describes which of the defaults of `--rules` are in effect.
 
+use lvs_protocol::ipvs_sysctl::IpvsSysctl::ExpireNodestConn;
 use lvs_protocol::safeguards::{Safeguard, SafeguardKind};
 
 use crate::config::options::{Options, Via};
 use crate::daemon::args::WatchArgs;
 use crate::drain::stored::DrainStore;
+use crate::kernel::sysctls::control;
+use crate::plan::facts::Control;
 
 /// `options` are those in effect, and `store` is the daemon's.
 pub(super) fn describe(args: &WatchArgs, options: &Options, store: Option<&DrainStore>) -> Vec<Safeguard> {
@@ -22,7 +25,9 @@ pub(super) fn describe(args: &WatchArgs, options: &Options, store: Option<&Drain
 
 fn reset_after(args: &WatchArgs, options: &Options) -> Safeguard {
     let kind = SafeguardKind::ResetAfter;
-    if options.resets_connections() {
+    if options.resets_connections() && control(ExpireNodestConn) == Control::Off {
+        kind.inactive(format!("{ExpireNodestConn} is read-only; set it to 1 on the host"))
+    } else if options.resets_connections() {
         kind.active()
     } else if args.by_vip {
         kind.inactive("with --by-vip, connections would loop")
