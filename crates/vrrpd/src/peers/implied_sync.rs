@@ -161,6 +161,9 @@ impl ImpliedSync {
                     log::info!("this host is also a real server, so it forwards only as the master");
                 }
                 Ok(()) => log::info!("{sysctl} is off again"),
+                Err(e) if is_needed => {
+                    log::warn!("{e}; set it to 1 on the host, or packets can loop between the directors");
+                }
                 Err(e) => log::debug!("{e}"),
             }
         }
