@@ -92,13 +92,17 @@ fn up_updates_a_vip_that_persist_has_written() {
 }
 
 #[test]
-fn up_keeps_a_setting_that_was_added_to_its_file() {
+fn up_keeps_a_setting_that_was_added_or_changed_in_its_file() {
     const SETTINGS: &str = "/etc/sysctl.d/90-lvs-real-server.conf";
     let host = server();
     host.ok("rs-prep persist 192.168.15.111 --format networkd --write");
-    host.write(SETTINGS, &(host.read(SETTINGS) + "net.ipv4.conf.all.rp_filter = 2\n"));
+    let written = host.read(SETTINGS);
 
-    assert_only_added(&host, "rs-prep up 192.168.15.111", "has been edited");
+    for edited in [written.replace("ignore = 1", "ignore = 2"), written + "net.ipv4.conf.all.rp_filter = 2\n"]
+    {
+        host.write(SETTINGS, &edited);
+        assert_only_added(&host, "rs-prep up 192.168.15.111", "has been edited");
+    }
 }
 
 #[test]

@@ -130,18 +130,17 @@ pub(super) fn ensure_storable(options: &UpOptions) -> Result<(), UsageError> {
     Err(UsageError(format!("the boot files cannot store {option}")))
 }
 
-/// Fails if a change would replace a file of sysctl.d that rs-prep has not written, or to which a setting was added.
+/// Fails if a change would replace a file of sysctl.d that rs-prep has not written, or in which a setting was added or changed.
 pub(super) fn ensure_no_setting_is_lost(changes: &[Change]) -> Result<()> {
-    let keys = |text: &str| -> BTreeSet<String> {
-        let settings =
-            text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once('='));
-        settings.map(|(key, _)| key.trim().to_owned()).collect()
+    let settings = |text: &str| -> BTreeSet<String> {
+        let lines = text.lines().filter(|line| !line.starts_with('#') && line.contains('='));
+        lines.map(|line| line.split_whitespace().collect()).collect()
     };
     for change in changes {
         let Change::Write(file) = change else { continue };
         let path = Path::new(ROOT).join(file.path);
         let is_replaced = persist::is_generated(&path)? && file.path == Format::Sysctl.path();
-        if is_replaced && !keys(&persist::read_generated_file(&path)?).is_subset(&keys(&file.text)) {
+        if is_replaced && !settings(&persist::read_generated_file(&path)?).is_subset(&settings(&file.text)) {
             return Err(Obstacle::Edited(file.path).into());
         }
     }
