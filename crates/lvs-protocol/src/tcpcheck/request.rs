@@ -94,7 +94,7 @@ pub enum Request {
     LeaveOwnMarks(Vec<Drained>),
     /// Ends the drains of these servers.
     Resume(Vec<Drained>),
-    /// Returns the [`Confirmations`](crate::shared_drains::Confirmations) as JSON, or `null` without `--share-drains`.
+    /// Returns the [`Confirmations`](crate::shared_drains::Confirmations) as JSON, or `null` without shared drains.
     Confirmations,
     /// Names a check of the server that has passed no attempt begun within this time. The response is empty if all have.
     Checked(Drained, Duration),

@@ -72,7 +72,7 @@ pub struct Report {
     /// The other directors, compared with this one; absent without `tcpcheck watch --rules`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directors: Option<Vec<OtherDirector>>,
-    /// The drains of the other live directors; absent without `tcpcheck watch --share-drains`.
+    /// The drains of the other live directors; absent without shared drains.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shared_drains: Option<Vec<DrainPeer>>,
     /// The notify scripts that have failed.

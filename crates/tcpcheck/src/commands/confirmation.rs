@@ -1,4 +1,4 @@
-//! With `--share-drains`: waits until the other directors have adopted a drain or a resume.
+//! With shared drains: waits until the other directors have adopted a drain or a resume.
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -39,7 +39,7 @@ pub(super) fn require_confirmations(spread: &Spread, servers: &[Drained]) -> Res
     Ok(())
 }
 
-/// Without `--share-drains`: names the directors that need the same command. Returns false if vrrpd compares with none.
+/// Without shared drains: names the directors that need the same command. Returns false if vrrpd compares with none.
 pub(super) fn warn_of_different_drains() -> bool {
     let vrrpd = LocalVrrpd::read().unwrap_or_default();
     for director in vrrpd.compared().filter(|director| !vrrpd.has_same_drains(director.address)) {
@@ -51,7 +51,7 @@ pub(super) fn warn_of_different_drains() -> bool {
     vrrpd.compared().next().is_some()
 }
 
-/// Without `--share-drains`: warns if another director still sends clients to the drained servers.
+/// Without shared drains: warns if another director still sends clients to the drained servers.
 pub(super) fn warn_of_unshared_drain(daemon: &Client, servers: &[Drained]) {
     if warn_of_different_drains() {
         return;

@@ -58,7 +58,7 @@ pub(crate) struct Daemon {
     pub(super) planner: Planner,
     pub(super) debounce: Debounce,
     pub(super) rolls: Rolls,
-    /// Present with `--share-drains`. It is dropped before the table's lock, for which a successor waits.
+    /// Present with shared drains. It is dropped before the table's lock, for which a successor waits.
     pub(super) sharing: Option<Sharing>,
     /// Present with `--ipvs`.
     pub(super) kernel: Option<Kernel>,

@@ -31,9 +31,9 @@ pub struct DrainList {
     evacuated: BTreeSet<Drained>,
     /// The drained servers that an evacuation has removed from their firewall marks, to move UDP flows.
     out_of_marks: BTreeSet<Drained>,
-    /// With `--share-drains`: those of the two sets above that the other directors get as plain drains.
+    /// With shared drains: those of the two sets above that the other directors get as plain drains.
     unshared: BTreeSet<Drained>,
-    /// With `--share-drains`: when a command last set the state of a server, even of a resumed one.
+    /// With shared drains: when a command last set the state of a server, even of a resumed one.
     stamps: BTreeMap<Drained, u64>,
     /// The addresses that the host names of the rules had when the list last [followed them](Self::follow_names).
     hosts: Arc<Hosts>,

@@ -130,7 +130,7 @@ impl Handover {
         self.comparison.status(instances, host, now)
     }
 
-    /// Returns the drains of the other directors, or `None` without `tcpcheck watch --share-drains`.
+    /// Returns the drains of the other directors, or `None` without shared drains.
     pub fn shared_drains(&self, now: Time) -> Option<Vec<DrainPeer>> {
         self.comparison.shared_drains(now)
     }

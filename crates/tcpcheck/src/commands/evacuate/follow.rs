@@ -1,4 +1,4 @@
-//! With `--share-drains`: a director without a VIP sees no packets, so it waits for the master's evacuation.
+//! With shared drains: a director without a VIP sees no packets, so it waits for the master's evacuation.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -88,7 +88,7 @@ struct Evacuation<'a> {
     keeps_rescheduling: bool,
     /// True if this director shares its drains, but sees no client and knows no other director.
     is_cut_off: bool,
-    /// True with `--share-drains`.
+    /// True with shared drains.
     is_shared: bool,
     /// True if this director had a VIP or was a master at the start.
     was_master: bool,
@@ -148,7 +148,7 @@ impl<'a> Evacuation<'a> {
         Ok(DirectedVips::new(&self.status).visibility(&self.entries, &LocalVips::read()?, cluster))
     }
 
-    /// With `--share-drains`, records which clients this director sees. Returns false if it has stopped being a master.
+    /// With shared drains, records which clients this director sees. Returns false if it has stopped being a master.
     fn update_visibility(&self) -> Result<bool> {
         if !self.is_shared {
             return Ok(true);

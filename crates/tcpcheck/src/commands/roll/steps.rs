@@ -148,7 +148,7 @@ struct Step<'a> {
     done: &'a UpdatedServers,
     /// True if an earlier roll left the server drained, so that it may be partly updated.
     is_repeat: bool,
-    /// True with `--share-drains`.
+    /// True with shared drains.
     is_shared: bool,
 }
 
