@@ -3,7 +3,6 @@
 use lab::fixtures::readme_setup::RULES_FILE;
 use lab::fixtures::units;
 use lab::{Host, wait};
-use lvs_protocol::vrrpd::State;
 
 use crate::site::{Director, RULES, Site, TCPCHECK_OPTIONS, TIMEOUT, VIP, VRRPD_OPTIONS};
 
@@ -87,13 +86,24 @@ fn gateway_of_nat_servers_goes_to_the_inner_interface() {
     let set_inner_link = |host: &Host, state: &str| {
         lab.switch().ok(&format!("ip link set {} {state}", lab.port(host.name(), "ens224")));
     };
-    let state = |host: &Host| host.vrrpd_status().instances[0].state;
+    let wait_for_priorities = |expected: [u8; 2]| {
+        wait(TIMEOUT, &format!("the priorities {expected:?}"), || {
+            site.hosts.each_ref().map(|host| host.vrrpd_status().instances[0].priority) == expected
+        });
+    };
     set_inner_link(&backup.host, "down");
-    wait(TIMEOUT, "the backup's fault", || state(&backup.host) == State::Fault);
+    wait_for_priorities([100, 1]);
     let release = master.host.run("vrrpd release");
     assert!(release.status == 1 && master.host.holds(VIP), "{release}");
-    set_inner_link(&backup.host, "up");
-    wait(TIMEOUT, "the end of the fault", || state(&backup.host) == State::Backup);
+
+    set_inner_link(&master.host, "down");
+    wait_for_priorities([1, 1]);
+    site.assert_stays_master(0, 5);
+    for host in &site.hosts {
+        set_inner_link(host, "up");
+    }
+    wait_for_priorities([100, 100]);
+    site.assert_stays_master(0, 5);
 
     master.host.power_off();
     wait(TIMEOUT, "the failover", || backup.host.holds(VIP) && has_gateway(&backup.host));

@@ -8,6 +8,7 @@ use crate::config::{Balanced, ConfigSource, Safeguards};
 use crate::host::vip_subnets;
 use crate::instance::Instance;
 use crate::peers::ImpliedSync;
+use crate::track::{Entry, Kind, TrackState};
 
 impl<S: ConfigSource> Daemon<S> {
     pub(super) fn start_implied_sync(&mut self, chosen: Option<Safeguards>) {
@@ -66,6 +67,12 @@ impl<S: ConfigSource> Daemon<S> {
     /// Returns true if a master must lose against any other. A keepalived.conf keeps VRRP's own election.
     pub(super) fn is_cut_off(&self, at: usize) -> bool {
         self.implied_sync.is_some() && self.split_brain.is_isolated(&self.instances[at])
+    }
+
+    /// Returns true while the interface of a `--vip` is down. Such a backup must refuse a release.
+    pub(super) fn lacks_vip_link(&self, at: usize) -> bool {
+        let is_down = |entry: &Entry| entry.kind == Kind::Interface && entry.state() == TrackState::Down;
+        self.implied_sync.is_some() && self.instances[at].tracking.entries().iter().any(is_down)
     }
 
     pub(super) fn safeguards(&self) -> Vec<Safeguard> {

@@ -8,20 +8,19 @@ use crate::config::ConfigSource;
 use crate::instance::Instance;
 use crate::keepalived_log;
 use crate::notify::Event;
-use crate::protocol::event::{Input, State, Tracked};
+use crate::protocol::event::{Ability, Input, State, Tracked};
 use crate::track::priority::Doubt;
 use crate::track::{Kind, TrackState};
 
 impl<S: ConfigSource> Daemon<S> {
     /// Passes the tracked priority and faults to a router, and starts it once all its trackers have a result.
     pub(super) fn update_tracked(&mut self, at: usize, now: Time) {
-        let is_cut_off = self.is_cut_off(at);
+        let (is_cut_off, lacks_vip_link) = (self.is_cut_off(at), self.lacks_vip_link(at));
         let instance = &mut self.instances[at];
-        let tracked = Tracked {
-            is_cut_off,
-            ..self.watch.with_ability(&instance.spec.name, instance.tracking.tracked())
-        };
-        instance.is_serving = self.watch.is_serving(&instance.spec.name);
+        let tracked = self.watch.with_ability(&instance.spec.name, instance.tracking.tracked());
+        let ability = if lacks_vip_link { Some(Ability::NoServer) } else { tracked.ability };
+        let tracked = Tracked { is_cut_off, ability, ..tracked };
+        instance.is_serving = self.watch.is_serving(&instance.spec.name) && !lacks_vip_link;
         instance.highest_priority = instance.highest_priority.max(tracked.priority);
         let begins = instance.router.state() == State::Init
             && !instance.tracking.is_pending()

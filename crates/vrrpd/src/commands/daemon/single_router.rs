@@ -1,6 +1,5 @@
 //! Configures one virtual router from command-line options instead of a file.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,6 +7,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::Args;
 use lvs_core::addr::{Family, Prefix};
+use lvs_core::conf::At;
+use lvs_core::conf::model::{Reference, Tracking, Weight};
 use lvs_core::runtime::cli::{dynamic_candidates, interfaces};
 use lvs_core::sys::file;
 use lvs_core::time::parse_duration;
@@ -187,14 +188,21 @@ impl RouterArgs {
         let host = read_host();
         let home = |vip: &Prefix| host.as_ref().and_then(|host| vip_subnets::home(vip.addr, interface, host));
         let vips = self.vip.iter().map(|vip| Vip::plain(home(vip).unwrap_or(interface), *vip)).collect();
-        let other_links: BTreeSet<_> = self.vip.iter().filter_map(home).map(str::to_owned).collect();
+        let interfaces = self.vip.iter().filter_map(home).map(demoting_interface).collect();
         let spec = Spec::new(&format!("vrid-{vrid}"), interface, vrid, group, params, advert_filter, vips);
         Spec {
             sync_daemon: self.sync_connections.then(|| spec.implied_sync_daemon()),
-            other_links: Vec::from_iter(other_links),
+            track: Tracking { interfaces, ..Tracking::default() },
             ..spec
         }
     }
+}
+
+/// Tracks the interface of a VIP, so that its loss gives priority 1. A fault would take all VIPs off both directors if
+/// they lose the same switch.
+fn demoting_interface(name: &str) -> Reference {
+    let weight = Weight { value: -253, reverse: false };
+    Reference { name: At::assumed(name.to_owned()), weight: At::assumed(weight), is_provisional: false }
 }
 
 /// Names what an editor may have added to the part of a password that is sent.
