@@ -134,6 +134,8 @@ pub(super) fn ensure_storable(options: &UpOptions) -> Result<(), UsageError> {
 pub(super) fn ensure_no_setting_is_lost(changes: &[Change]) -> Result<()> {
     let settings = |text: &str| -> BTreeSet<String> {
         let lines = text.lines().filter(|line| !line.starts_with('#') && line.contains('='));
+        // rs-prep changes this one itself, with the host's sync daemons.
+        let lines = lines.map(|line| line.split_once("backup_only").map_or(line, |(prefix, _)| prefix));
         lines.map(|line| line.split_whitespace().collect()).collect()
     };
     for change in changes {
