@@ -1,7 +1,7 @@
 //! A master that cannot serve gives up the VIP, but not to a director that may be worse.
 
 use lab::fixtures::units;
-use lab::{Host, SECONDS, wait};
+use lab::{Daemon, Host, SECONDS, wait};
 use lvs_core::sys::clock;
 use lvs_protocol::safeguards::SafeguardKind::FollowChecks;
 
@@ -84,15 +84,21 @@ fn drain_of_all_servers_moves_nothing() {
     site.assert_stays_master(0, 15);
 }
 
-#[test]
-fn outage_of_all_servers_does_not_move_the_vip_to_keepalived() {
-    let mut site = Site::new();
-    let [ours, theirs] = &site.hosts.clone();
-    let _director = Director::start(ours);
+fn start_beside_keepalived(site: &Site) -> (Director, Daemon) {
+    let [ours, theirs] = &site.hosts;
+    let director = Director::start(ours);
     theirs.write("/etc/peer.conf", &keepalived_conf());
     let keepalived = theirs.spawn("keepalived -G -n -l -f /etc/peer.conf -p /run/p -r /run/r -c /run/c");
     keepalived.wait_for_line("Entering BACKUP STATE", TIMEOUT);
     wait(TIMEOUT, "keepalived's table", || server_count(theirs) == 2);
+    (director, keepalived)
+}
+
+#[test]
+fn errors_and_refusals_of_all_servers_do_not_move_the_vip_to_keepalived() {
+    let mut site = Site::new();
+    let [ours, theirs] = &site.hosts.clone();
+    let _directors = start_beside_keepalived(&site);
 
     site.set_page_status(503);
     wait(TIMEOUT, "keepalived to empty its table", || server_count(theirs) == 0);
@@ -105,14 +111,21 @@ fn outage_of_all_servers_does_not_move_the_vip_to_keepalived() {
         programs.clear();
     }
     site.assert_stays_master(0, 20);
+}
 
-    for (server, _) in &site.servers {
-        server.ok("ip link set ens192 down");
+#[test]
+fn silence_of_all_servers_moves_the_vip_to_keepalived_only_after_a_minute() {
+    let site = Site::new();
+    let _directors = start_beside_keepalived(&site);
+
+    for server in ["10.0.0.11", "10.0.0.12"] {
+        site.hosts[0].ok(&format!("ip neigh replace {server} lladdr 02:00:00:00:00:99 dev ens192"));
     }
-    wait(2 * TIMEOUT, "the end of the last contact", || {
-        safeguard(ours, FollowChecks).to_string().contains("are silent")
-    });
-    site.assert_stays_master(0, 15);
+
+    wait_for_reason(&site.hosts[0], FollowChecks, "are silent");
+    site.assert_stays_master(0, 45);
+    site.wait_for_master(1);
+    site.assert_served_by(BOTH_SERVERS);
 }
 
 #[test]

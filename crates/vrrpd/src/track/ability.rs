@@ -46,8 +46,8 @@ pub(super) enum History {
     /// This director has no connections to lose.
     #[default]
     NeverServed,
-    /// Any peer is one that reports nothing, such as keepalived. It would take the VIPs even in an outage that it shares,
-    /// and reset the connections.
+    /// Any peer is one whose reports do not arrive, such as keepalived. It would take the VIPs even in a short outage that
+    /// it shares, and reset the connections.
     ServedAlone,
     PeerHasServed,
 }
@@ -107,7 +107,7 @@ impl Assessment {
         self.obstacle.is_some_and(|obstacle| !matches!(obstacle, Obstacle::NoRules | Obstacle::Drained))
     }
 
-    /// The result in doubt, once another director is known to be better.
+    /// The result in doubt, once another director is known or presumed to be better.
     pub(super) const OUTDONE: Self = Self::new(Some(Ability::NoServer), TrackState::Down);
 }
 

@@ -26,12 +26,16 @@ use super::TrackChange;
 use super::table_probe::TableProbe;
 use crate::protocol::event::Ability;
 use crate::track::Kind;
-use crate::track::ability::{Assessment, CheckReport, History, KernelTable, Setup, assess, needs_table};
+use crate::track::ability::{
+    Assessment, CheckReport, History, KernelTable, Obstacle, Setup, assess, needs_table,
+};
 
 /// The kernel does not announce changes of the IPVS table, so it is polled.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// For how long another director must report a healthy server while this one is in doubt. Its checks may lag a shared fault.
 const PEER_LEAD_TIME: Duration = Duration::from_secs(3);
+/// How long a director in doubt waits for silent servers. An outage that it alone has must end without a peer's report.
+const SILENCE_LIMIT: Duration = Duration::from_secs(60);
 
 /// An instance whose priority depends on tcpcheck's health checks.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -183,7 +187,9 @@ impl HealthCheckMonitor {
                 let leads = |peer: &RangeInclusive<Time>| {
                     peer.end().since(since.max(*peer.start())) >= PEER_LEAD_TIME
                 };
-                if self.serving_peers.get(instance).is_some_and(leads) {
+                let has_expired =
+                    assessment.obstacle == Some(Obstacle::Silence) && now.since(since) >= SILENCE_LIMIT;
+                if has_expired || self.serving_peers.get(instance).is_some_and(leads) {
                     assessment = Assessment::OUTDONE;
                 }
             }
