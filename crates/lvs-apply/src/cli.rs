@@ -23,7 +23,7 @@ Examples, for each director, beginning with the backup:
   lvs-apply --rules new-rules       # the same from a script
   lvs-apply                         # after you edit a keepalived.conf in place
 
-To add a VIP, run this on each real server:
+To set up a cluster or add a VIP, run this on each real server:
   rs-prep up 192.168.15.112
 Then run 'lvs-apply --edit both' on each director. Add the service to the rules:
   -A -t 192.168.15.112:443 -s rr
@@ -31,7 +31,8 @@ Then run 'lvs-apply --edit both' on each director. Add the service to the rules:
   -a -t 192.168.15.112:443 -r 192.168.15.110 -g
 and these options:
   to VRRPD_OPTIONS:     --vip 192.168.15.112
-  to TCPCHECK_OPTIONS:  --check https://192.168.15.112/healthz";
+  to TCPCHECK_OPTIONS:  --check https://192.168.15.112/healthz
+On a new director, lvs-apply then prints the commands that start and enable the daemons.";
 
 /// Test a change of this director's configuration, and apply it if the tests pass.
 #[derive(Debug, Parser)]

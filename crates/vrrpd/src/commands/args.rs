@@ -28,7 +28,7 @@ const RARE_COMMANDS: [&str; 4] = ["snmp", "garp", "flush", "handover"];
 const EXAMPLES: &str = "\
 'vrrpd -h' shows the everyday commands and options, and 'vrrpd --help' shows all.
 The service reads the daemon's options from VRRPD_OPTIONS in /etc/default/lvs-tools.
-To add a VIP, add another --vip there; 'lvs-apply -h' shows all steps.
+'lvs-apply -h' shows all steps to set up a cluster, or to add another --vip.
 
 Examples:
   vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111
