@@ -1,7 +1,7 @@
-//! The requests and the JSON of 0.9.0 are still understood, and written in the same form.
+//! The requests and the JSON of each release are still understood, and written in the same form.
 //!
-//! `scripts/lab/record-messages` has recorded released/v0_9_0. The other directories are named after the commit that
-//! wrote their files, and keep only those with further keys or requests. Recorded files are never edited.
+//! `scripts/lab/record-messages` has recorded released/v0_9_0. The other directories are named after the release or
+//! commit that wrote their files, and keep only those with further keys or requests. Recorded files are never edited.
 
 use std::fs;
 
@@ -93,17 +93,16 @@ fn requests_are_read_and_written_unchanged() {
 }
 
 #[test]
-fn requests_since_the_last_release_are_read_and_written_unchanged() {
-    for line in ["attend", "attend 192.0.2.21 192.0.2.23:80", "can-move 192.0.2.21", "deleting", "resets"] {
-        assert_eq!(Request::parse(line, true).unwrap().to_string(), line);
-        assert_eq!(Request::parse(line, false).is_ok(), line == "resets", "{line}");
-    }
+fn announcement_of_a_deletion_is_read_and_written_unchanged() {
+    assert_eq!(Request::parse("deleting", true).unwrap().to_string(), "deleting");
+    assert!(matches!(Request::parse("deleting", false), Err(RequestError::Denied)));
 }
 
 #[test]
 fn untrusted_clients_may_only_query() {
     for line in &tcpcheck_requests() {
-        let is_query = ["status", "metrics", "snmp", "places"].iter().any(|query| line.starts_with(query));
+        let is_query =
+            ["status", "metrics", "snmp", "places", "resets"].iter().any(|query| line.starts_with(query));
         assert_eq!(matches!(Request::parse(line, false), Err(RequestError::Denied)), !is_query, "{line}");
     }
 }

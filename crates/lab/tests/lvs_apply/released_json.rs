@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::cluster::Cluster;
 use crate::files::{BOTH_CANDIDATES, CANDIDATES, Files, NEW_VIP, Setup, VIP, edit};
 
-/// The latest release. Its reports have every key and code of the earlier ones.
+/// The reports of this release have every key of the others.
 const RELEASE: &str = "v0_9_0";
 /// The keys whose strings are meant for programs.
 const STABLE_STRINGS: [&str; 4] = ["status", "kind", "code", "result"];

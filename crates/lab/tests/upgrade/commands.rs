@@ -63,6 +63,17 @@ pub(crate) fn doctor_reports_a_failed_start(release: &str) {
     assert!(diagnosis.stdout.contains("/etc/missing.conf"), "{diagnosis}");
 }
 
+pub(crate) fn rs_prep_down_removes_the_unit_of_a_plain_up(release: &str) {
+    const UNIT: &str = "/etc/systemd/system/rs-prep.service";
+    let host = Lab::new().host("r102", &["192.168.15.102/21"]);
+    host.ok("mkdir -p /run/systemd/system");
+    host.ok(&pre_upgrade_command("rs-prep up 192.168.15.111"));
+    use_released_file(release, &host, "unit-of-up", UNIT);
+
+    host.ok("rs-prep down 192.168.15.111");
+    assert_eq!(host.try_read(UNIT), None);
+}
+
 pub(crate) fn ipvsctl_undoes_the_adjustments_of_a_hashed_service(release: &str) {
     let host = Director::new("").host;
     host.load_rules(&RULES.replace("80 -s rr", "80 -s sh"));

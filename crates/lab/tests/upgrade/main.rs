@@ -4,7 +4,7 @@
 //! directory below target/ and run `LVS_LAB_RELEASED=$PWD/target/DIR cargo test -p lab --test upgrade VERSION::`. The tests then
 //! start with those binaries and save their files in that directory. Recorded files are never edited.
 //!
-//! The latest release has a complete set. An earlier one keeps only the files whose shape differs from that set.
+//! Release 0.9.0 has a complete set. Any other keeps only the files whose shape differs from that set.
 //!
 //! The tests of `pair::` record nothing. They upgrade from the binaries in `LVS_LAB_RELEASED`, or else restart the current ones.
 
@@ -73,4 +73,10 @@ release!(v0_9_0:
     commands::state_of_an_earlier_boot_is_discarded,
     commands::rs_prep_restores_settings_and_extends_boot_files,
     commands::json_keeps_its_keys_and_types,
+);
+
+release!(v0_10_0:
+    running_table::running_table_keeps_edits_failures_and_drains,
+    running_table::stored_drain_follows_its_name_after_a_boot,
+    commands::rs_prep_down_removes_the_unit_of_a_plain_up,
 );

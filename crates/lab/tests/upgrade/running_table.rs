@@ -84,6 +84,24 @@ pub(crate) fn tcpcheck_stores_the_drains_of_the_running_release(release: &str) {
     assert!(director.table().contains("10.0.0.9:1009 -m -w 0"), "{}", watch.log());
 }
 
+pub(crate) fn stored_drain_follows_its_name_after_a_boot(release: &str) {
+    let director = Director::new(&RULES.replace("10.0.0.9:1009", "web:1009"));
+    let host = &director.host;
+    host.write("/etc/hosts", "10.0.0.9 web\n");
+    let watch = host.spawn(&pre_upgrade_command(WATCH_RULES));
+    watch.wait_for_line("watching", 5 * SECONDS);
+    host.ok(&pre_upgrade_command("tcpcheck drain --force 10.0.0.9"));
+    wait_for_stored_drain(host, "10.0.0.9");
+    watch.kill();
+    use_released_file(release, host, "drains.json", "/var/lib/lvs/drains.json");
+
+    host.ok("ipvsadm -C");
+    host.ok("rm -r /run/lvs");
+    host.write("/etc/hosts", "10.0.0.8 web\n");
+    let watch = host.spawn(WATCH_RULES);
+    watch.wait_for_line("10.0.0.8 stays drained, as before the boot", 5 * SECONDS);
+}
+
 #[track_caller]
 pub(crate) fn wait_for_stored_drain(host: &Host, server: &str) {
     wait(10 * SECONDS, &format!("the stored drain on {}", host.name()), || {
