@@ -55,8 +55,8 @@ impl Setup {
         let (variant, sysctls): (_, &[&str]) = match name {
             "readme" => (Some(Variant::Plain), &[]),
             "recipe" => (Some(Variant::FastFailover), FAST_FAILOVER_SYSCTLS),
-            "persistent" => (Some(Variant::Sticky), &[]),
-            "expiring" => (Some(Variant::Sticky), &["net.ipv4.vs.expire_quiescent_template=1"]),
+            "persistent" => (Some(Variant::Persistent), &[]),
+            "expiring" => (Some(Variant::Persistent), &["net.ipv4.vs.expire_quiescent_template=1"]),
             _ => (None, &[]),
         };
         let text = match variant {
