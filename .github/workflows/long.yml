@@ -14,7 +14,7 @@ jobs:
       fail-fast: false
       matrix:
         # Every part of `./scripts/test long`.
-        part: [exhaustive, old-kernels, "6.1", "6.12", "7.2", arm, vrrp, cluster, rules, diff, diff-cluster, outside, packages]
+        part: [exhaustive, old-kernels, "6.1", "6.12", "7.2", arm, vrrp, cluster, rules, jobs, diff, diff-cluster, outside, packages]
     runs-on: ubuntu-latest
     timeout-minutes: 300
     # The same container as in test.yml, but without a cache, so that the test kernels are Debian's current ones.
