@@ -6,6 +6,7 @@ use crate::{VIP, has_host_scope, has_vip, real_server, reboot};
 
 const UNIT: &str = "/etc/systemd/system/rs-prep.service";
 const NETWORK: &str = "/etc/systemd/network/90-lvs-real-server.network";
+const SETTINGS: &str = "/etc/sysctl.d/90-lvs-real-server.conf";
 const RELEASED_UNIT: &str = include_str!("../released/v0_9_0/unit");
 const WILL_NOT_LAST: &str = "will not last beyond a reboot";
 
@@ -65,7 +66,7 @@ fn released_files_keep_their_vips() {
         if path == UNIT {
             host.ok("systemctl --root=/ enable rs-prep.service");
         } else {
-            host.write("/etc/sysctl.d/90-lvs-real-server.conf", include_str!("../released/v0_9_0/sysctl.d"));
+            host.write(SETTINGS, include_str!("../released/v0_9_0/sysctl.d"));
         }
         let before = etc(&host);
         host.ok("rs-prep up 192.168.15.111");
@@ -93,7 +94,6 @@ fn up_updates_a_vip_that_persist_has_written() {
 
 #[test]
 fn up_keeps_a_setting_that_was_added_or_changed_in_its_file() {
-    const SETTINGS: &str = "/etc/sysctl.d/90-lvs-real-server.conf";
     let host = server();
     host.ok("rs-prep persist 192.168.15.111 --format networkd --write");
     let written = host.read(SETTINGS);
@@ -103,6 +103,20 @@ fn up_keeps_a_setting_that_was_added_or_changed_in_its_file() {
         host.write(SETTINGS, &edited);
         assert_only_added(&host, "rs-prep up 192.168.15.111", "has been edited");
     }
+}
+
+#[test]
+fn up_persists_a_vip_after_backup_only_has_changed() {
+    let host = server();
+    host.ok("ipvsctl -L");
+    host.ok("sysctl -qw net.ipv4.vs.backup_only=1");
+    host.ok("rs-prep up 192.168.15.111");
+    // This is what `up` writes for a host whose backup sync daemon always runs.
+    host.write(SETTINGS, &host.read(SETTINGS).replace("backup_only = 1", "backup_only = 0"));
+
+    host.ok("rs-prep up 192.168.15.112");
+    assert!(host.read(UNIT).contains("192.168.15.112"), "{}", etc(&host));
+    assert!(host.read(SETTINGS).contains("backup_only = 1"), "{}", etc(&host));
 }
 
 #[test]
