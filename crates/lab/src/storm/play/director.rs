@@ -45,6 +45,8 @@ pub(super) struct DirectorHost {
     /// The daemons that the player talks to. A compared site sees none of them.
     programs: &'static [Program],
     pub(super) is_corrupt: bool,
+    /// True once the table of a rules file has been edited. tcpcheck may then refuse to load a changed file without `--force`.
+    pub(super) has_unsaved_edits: bool,
     journal: Journal,
 }
 
@@ -76,6 +78,7 @@ impl DirectorHost {
             software: settings.software(id),
             programs: if settings.is_compared() { &[] } else { settings.programs() },
             is_corrupt: false,
+            has_unsaved_edits: false,
             journal: journal.clone(),
         };
         if director.layout == Layout::Local && !settings.has_own_server() {
@@ -141,14 +144,15 @@ impl DirectorHost {
             return self.start(program);
         }
         let is_supervised = self.is_supervised();
+        let needs_force = self.has_unsaved_edits && program == Program::Tcpcheck;
         let Some(process) = self.process(program) else { return };
         match op {
             DaemonOp::Stop => process.terminate(),
             DaemonOp::Kill if is_supervised => process.kill_child(PID_FILES[1 + program as usize]),
             DaemonOp::Kill => process.kill(),
             DaemonOp::Freeze | DaemonOp::Thaw => process.set_frozen(op == DaemonOp::Freeze),
-            DaemonOp::Hup => process.hang_up(),
-            DaemonOp::Reload => process.reload(),
+            DaemonOp::Hup => process.hang_up(if needs_force { process.loaded } else { Loaded::Signaled }),
+            DaemonOp::Reload => process.reload(needs_force.then_some("force")),
             DaemonOp::Start => {}
         }
     }

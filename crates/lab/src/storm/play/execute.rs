@@ -243,6 +243,7 @@ impl Cluster {
             self.evacuations.end(Node::Server(server));
         }
         let host = self.director(director);
+        host.has_unsaved_edits |= is_recorded;
         let is_noticed = host.is_responsive(Program::Tcpcheck) || is_recorded;
         let output = host.output_of(&command);
         let outcome = match (output.status == 0, is_noticed) {

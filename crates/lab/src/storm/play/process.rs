@@ -97,9 +97,9 @@ impl Process {
     }
 
     /// Reloads each daemon through its control socket.
-    pub(super) fn reload(&mut self) {
+    pub(super) fn reload(&mut self, argument: Option<&str>) {
         let outcomes: Vec<_> =
-            self.programs.iter().map(|program| self.request(*program, "reload", None)).collect();
+            self.programs.iter().map(|program| self.request(*program, "reload", argument)).collect();
         if outcomes.iter().all(|outcome| *outcome == Outcome::Accepted) {
             (self.loaded, self.has_unread_config) = (Loaded::Current, false);
         }
@@ -159,10 +159,11 @@ impl Process {
         self.daemon.signal(Signal::SIGUSR2);
     }
 
-    pub(super) fn hang_up(&mut self) {
+    /// Sends SIGHUP, after which the configuration counts as `loaded`.
+    pub(super) fn hang_up(&mut self, loaded: Loaded) {
         if self.wait_until_ready() {
             self.daemon.signal(Signal::SIGHUP);
-            self.loaded = Loaded::Signaled;
+            self.loaded = loaded;
         }
     }
 
