@@ -38,7 +38,13 @@ impl Command {
             Self::Save => ("save", false),
             // lvs-apply(8) refuses a server that fails its checks.
             Self::Apply => ("apply", is_unhealthy || had(&[State::Down], None)),
-            Self::Drain => ("drain", was_restarted || had(&[State::Lapsed, State::Unknown], None)),
+            // tcpcheck(8), drain: another server must be healthy, and one that has just returned may not have passed its checks.
+            Self::Drain => {
+                let mut faults = ledger.between(&[State::Down], None, (since, ledger.now));
+                let is_early =
+                    faults.any(|fault| fault.end <= ledger.now) && output.contains("without its quorum");
+                ("drain", is_early || was_restarted || had(&[State::Lapsed, State::Unknown], None))
+            }
             Self::Resume(server) => (
                 "resume",
                 was_restarted || had(&[State::Outage, State::Lapsed, State::Unknown], Some(server)),

@@ -251,6 +251,18 @@ fn failed_roll_may_remove_its_server_on_one_director_only_without_shared_drains(
 }
 
 #[test]
+fn drain_may_lack_a_quorum_only_just_after_a_server_has_returned() {
+    let may_fail = |length, output| {
+        let ledger = ledger(&[(State::Down, Some(S2), 50.0, length)]);
+        Command::Drain.check_failure(&ledger, 199.0, output).is_none()
+    };
+    assert!(may_fail(148.0, "without its quorum"));
+    assert!(!may_fail(148.0, "refused"));
+    assert!(!may_fail(50.0, "without its quorum"));
+    assert!(!may_fail(FOREVER, "without its quorum"));
+}
+
+#[test]
 fn evacuation_may_be_refused_only_for_another_server_with_weight_0() {
     for (drained, may_fail) in [(S2, true), (S1, false)] {
         let ledger = ledger(&[(State::Drained, Some(drained), 100.0, FOREVER)]);
