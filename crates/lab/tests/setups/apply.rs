@@ -17,7 +17,9 @@ pub(crate) fn verify(site: &mut Site<'_>) {
         return;
     }
     let (setup, director) = (site.setup, site.machine(B).host.clone());
-    expect(&director, "Nothing has changed.");
+    // Without a change, nothing tells that firewall from a missing VIP, which must stop a repeated Ansible play.
+    let unchanged = if setup.has_firewall { "lvs-apply --force" } else { "lvs-apply" };
+    expect(&director, unchanged, "Nothing has changed.");
     if setup.kind == Kind::FloatingIp {
         return;
     }
@@ -26,7 +28,7 @@ pub(crate) fn verify(site: &mut Site<'_>) {
     server.start_application();
     wait(10 * SECONDS, "usable addresses", || server.host.ok("ip address show tentative").is_empty());
     add_server(&director, setup);
-    expect(&director, "Applied.");
+    expect(&director, "lvs-apply", "Applied.");
 }
 
 fn add_server(director: &Host, setup: &Setup) {
@@ -41,7 +43,7 @@ fn add_server(director: &Host, setup: &Setup) {
 }
 
 #[track_caller]
-fn expect(director: &Host, conclusion: &str) {
-    let output = director.run(&programs::resolve("lvs-apply"));
+fn expect(director: &Host, command: &str, conclusion: &str) {
+    let output = director.run(&programs::resolve(command));
     assert!(output.status == 0 && output.stdout.contains(conclusion), "{output}");
 }
