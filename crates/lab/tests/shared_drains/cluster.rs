@@ -113,17 +113,9 @@ impl Director {
         self
     }
 
-    /// Starts the programs in `release` with the arguments of the units of 0.9.0.
+    /// Starts the programs in `release`.
     pub(crate) fn start_released(mut self, release: &Path) -> Self {
-        self.host.ok("mkdir /etc/released");
-        for (unit, arguments) in [("tcpcheck", "watch --ipvs $TCPCHECK_OPTIONS"), ("vrrpd", "$VRRPD_OPTIONS")]
-        {
-            self.host.script(
-                &format!("/etc/released/{unit}"),
-                &format!("exec {}/{unit} {arguments}", release.display()),
-            );
-            self.daemons.push(units::start_from(Path::new("/etc/released"), &self.host, unit));
-        }
+        self.daemons = units::DIRECTOR.map(|unit| units::start_from(release, &self.host, unit)).into();
         self
     }
 
