@@ -73,6 +73,8 @@ pub(crate) struct Expected {
     running_table_may_revert: [bool; 3],
     /// By server: true from the start of an evacuation until a resume has reached every director.
     pub(super) may_be_evacuated: [bool; 3],
+    /// By director: true once its /run has been full.
+    run_was_full: [bool; 3],
     was_grouped: bool,
     instances_changed: bool,
 }
@@ -87,6 +89,7 @@ impl Expected {
             manual_may_end: [[false; 3]; 3],
             running_table_may_revert: [false; 3],
             may_be_evacuated: [false; 3],
+            run_was_full: [false; 3],
             instances_changed: false,
         }
     }
@@ -257,6 +260,17 @@ impl Expected {
         self.running_table_may_revert[director as usize] = true;
     }
 
+    pub(crate) fn fill_run(&mut self, director: Director) {
+        self.run_was_full[director as usize] = true;
+        self.disturb_running_table(director);
+    }
+
+    /// Returns true if only the default asks for a sync daemon, and vrrpd could not record it. After a crash, it is then
+    /// taken for another program's.
+    pub(super) fn may_disown_sync(&self, director: Director) -> bool {
+        self.settings.syncs_by_default() && self.run_was_full[director as usize]
+    }
+
     pub(crate) fn may_be_released(&self, director: Director) -> bool {
         self.orders(director).released.iter().any(|allowed| allowed.0.contains(&true))
     }
@@ -310,7 +324,10 @@ impl Expected {
         // `--follow-checks`. The table invariant verifies the quorums.
         let vip = format!("{}:", instance.vip());
         let is_served = snapshot.services.iter().flatten().any(|s| s.quorum && s.name.starts_with(&vip));
-        if self.settings.layout() == Layout::Rules && !is_served {
+        // The default keeps the priority while all servers are drained, or refuse on every director.
+        let has_kept_priority = self.settings.is_on("twins")
+            && snapshot.instance(&self.settings, instance).is_some_and(|status| status.priority > 1);
+        if self.settings.layout() == Layout::Rules && !is_served && !has_kept_priority {
             return 1;
         }
         let director = snapshot.director;

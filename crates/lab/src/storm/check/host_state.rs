@@ -73,6 +73,11 @@ fn check_sync(settings: &Settings, snapshot: &Snapshot) -> Option<Violation> {
         _ => &[DaemonRole::Backup],
     };
     let Snapshot { director, sync_daemons, .. } = snapshot;
+    // vrrpd(8), sync-connections: by default, the sync runs only while a service has a real server.
+    let has_no_server = snapshot.table.services.values().all(|entry| entry.servers.is_empty());
+    if settings.syncs_by_default() && has_no_server && sync_daemons.is_empty() {
+        return None;
+    }
     if sync_daemons != wanted {
         return Some(
             Invariant::Sync.violated(format!("{director} runs {sync_daemons:?}, expected {wanted:?}")),

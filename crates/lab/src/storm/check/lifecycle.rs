@@ -43,8 +43,10 @@ pub(crate) fn check_stopped(
 ) -> Option<Violation> {
     let Snapshot { director, table, .. } = snapshot;
     // A director that is also a real server keeps its receiver, so that `backup_only` still prevents forwarding loops.
-    let may_stay =
-        |role: &DaemonRole| expected.settings.layout() == Layout::Local && *role == DaemonRole::Backup;
+    let may_stay = |role: &DaemonRole| {
+        expected.settings.layout() == Layout::Local && *role == DaemonRole::Backup
+            || expected.may_disown_sync(*director)
+    };
     let mut left: Vec<String> = nft_tables.lines().map(str::to_owned).collect();
     left.extend(
         ALL_VIPS.iter().filter(|vip| !snapshot.placements(**vip).is_empty()).map(ToString::to_string),

@@ -338,6 +338,11 @@ impl Settings {
         !self.is_on("standalone") && (is_needed || (self.layout() != Layout::Vrrp && self.is_on("sync")))
     }
 
+    /// Returns true if the directors synchronize their connections without being told to.
+    pub(crate) fn syncs_by_default(&self) -> bool {
+        self.layout() == Layout::Rules && self.is_on("twins")
+    }
+
     /// Returns true if each director's only real server is itself.
     pub(crate) fn has_own_server(&self) -> bool {
         self.layout() == Layout::Local && self.is_on("own-server")

@@ -171,7 +171,7 @@ impl Cluster {
             self.expected.disturb_director(director);
         }
         if op == HostOp::Fill {
-            self.expected.disturb_running_table(director);
+            self.expected.fill_run(director);
         }
         match op {
             HostOp::Flush => self.director(director).flush(),
