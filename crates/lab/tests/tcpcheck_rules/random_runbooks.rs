@@ -1,7 +1,7 @@
 //! Plays random runbooks on a director with failures, drains and killed daemons, and on a twin that has only ipvsadm.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, TcpStream};
 
 use lab::rng::Rng;
 use lab::{Daemon, Deadline, Host, SECONDS, Signal, pause};
@@ -68,6 +68,10 @@ impl Runbook {
         let rules = random_table(&mut rng);
         let site = Site::new(&rules);
         site.director.ok(&format!("ln -s {} {AS_IPVSADM}", lab::bin("ipvsctl").display()));
+        // One host has all servers. If the director knew only one address of each family, a drain would include both.
+        for address in SERVERS.map(|n| format!("10.0.0.{n}:80")) {
+            site.director.on_net(|| TcpStream::connect(&address)).expect("a listening server");
+        }
         let twin = site.director.lab().host("twin", &["10.0.0.102/24", "fd00::102/64"]);
         twin.input("ipvsadm -R", &rules);
         let daemon = site.watch("");
