@@ -323,11 +323,15 @@ impl Expected {
     pub(super) fn effective_priority(&self, snapshot: &Snapshot, instance: Instance) -> u8 {
         // `--follow-checks`. The table invariant verifies the quorums.
         let vip = format!("{}:", instance.vip());
-        let is_served = snapshot.services.iter().flatten().any(|s| s.quorum && s.name.starts_with(&vip));
-        // The default keeps the priority while all servers are drained, or refuse on every director.
-        let has_kept_priority = self.settings.is_on("twins")
-            && snapshot.instance(&self.settings, instance).is_some_and(|status| status.priority > 1);
-        if self.settings.layout() == Layout::Rules && !is_served && !has_kept_priority {
+        let services = snapshot.services.iter().flatten().filter(|service| service.name.starts_with(&vip));
+        let is_served = services.clone().any(|service| service.quorum);
+        // The default keeps the priority while all servers are drained.
+        let servers: Vec<_> = services.flat_map(|service| &service.servers).collect();
+        let is_drained = !servers.is_empty() && servers.iter().all(|server| server.drained);
+        if self.settings.layout() == Layout::Rules
+            && !is_served
+            && !(is_drained && self.settings.is_on("twins"))
+        {
             return 1;
         }
         let director = snapshot.director;
