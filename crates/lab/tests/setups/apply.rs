@@ -17,7 +17,7 @@ pub(crate) fn verify(site: &mut Site<'_>) {
         return;
     }
     let (setup, director) = (site.setup, site.machine(B).host.clone());
-    // Without a change, nothing tells that firewall from a missing VIP, which must stop a repeated Ansible play.
+    // With unchanged files, lvs-apply cannot distinguish that firewall from a missing VIP, and must fail on the latter.
     let unchanged = if setup.has_firewall { "lvs-apply --force" } else { "lvs-apply" };
     expect(&director, unchanged, "Nothing has changed.");
     if setup.kind == Kind::FloatingIp {

@@ -338,7 +338,7 @@ impl Settings {
         !self.is_on("standalone") && (is_needed || (self.layout() != Layout::Vrrp && self.is_on("sync")))
     }
 
-    /// Returns true if the directors synchronize their connections without being told to.
+    /// Returns true if the directors synchronize their connections without `--sync-connections`.
     pub(crate) fn syncs_by_default(&self) -> bool {
         self.layout() == Layout::Rules && self.is_on("twins")
     }
