@@ -64,8 +64,9 @@ mod tests {
     }
 
     #[test]
-    fn finds_this_process() {
-        let (proc, pid) = (ProcFs::default(), std::process::id());
+    fn finds_a_running_process() {
+        // The parent serves as the example, because qemu-user rewrites a process's own `stat` but not its `comm`.
+        let (proc, pid) = (ProcFs::default(), std::os::unix::process::parent_id());
         assert!(proc.pids().contains(&pid));
         assert_eq!(format!("{}\n", proc.stat(pid).unwrap().name).as_bytes(), proc.read(pid, "comm"));
     }
