@@ -60,6 +60,9 @@ pub(super) struct Orders {
     pub(super) may_have_failed_before_drain: [bool; 3],
     manual: [Allowed<ManualChange>; 3],
     script_fails: bool,
+    run_was_full: bool,
+    /// True if vrrpd was killed after /run had filled up, so that its state file may lack something.
+    may_have_lost_state: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -73,8 +76,6 @@ pub(crate) struct Expected {
     running_table_may_revert: [bool; 3],
     /// By server: true from the start of an evacuation until a resume has reached every director.
     pub(super) may_be_evacuated: [bool; 3],
-    /// By director: true once its /run has been full.
-    run_was_full: [bool; 3],
     was_grouped: bool,
     instances_changed: bool,
 }
@@ -89,7 +90,6 @@ impl Expected {
             manual_may_end: [[false; 3]; 3],
             running_table_may_revert: [false; 3],
             may_be_evacuated: [false; 3],
-            run_was_full: [false; 3],
             instances_changed: false,
         }
     }
@@ -261,14 +261,19 @@ impl Expected {
     }
 
     pub(crate) fn fill_run(&mut self, director: Director) {
-        self.run_was_full[director as usize] = true;
+        self.orders[director as usize].run_was_full = true;
         self.disturb_running_table(director);
     }
 
-    /// Returns true if only the default asks for a sync daemon, and vrrpd could not record it. After a crash, it is then
-    /// taken for another program's.
+    pub(crate) fn kill_vrrpd(&mut self, director: Director) {
+        let orders = &mut self.orders[director as usize];
+        orders.may_have_lost_state |= orders.run_was_full;
+    }
+
+    /// Returns true if only the default asks for a sync daemon, and vrrpd has crashed without a record of it. The next vrrpd
+    /// then takes it for another program's.
     pub(super) fn may_disown_sync(&self, director: Director) -> bool {
-        self.settings.syncs_by_default() && self.run_was_full[director as usize]
+        self.settings.syncs_by_default() && self.orders(director).may_have_lost_state
     }
 
     pub(crate) fn may_be_released(&self, director: Director) -> bool {

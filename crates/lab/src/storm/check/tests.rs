@@ -196,6 +196,30 @@ fn only_a_master_that_can_serve_stays_beside_a_twin_that_can() {
 }
 
 #[test]
+fn twin_keeps_its_priority_only_if_every_server_is_drained() {
+    for drained in 1..=SERVERS.len() {
+        let mut case = Case::twins();
+        let service = &mut case.snapshots[0].services.as_mut().unwrap()[0];
+        service.quorum = false;
+        service.servers[..drained].iter_mut().for_each(|server| server.drained = true);
+        assert_eq!(case.violated().contains(&Invariant::Master), drained < SERVERS.len());
+    }
+}
+
+#[test]
+fn only_the_default_sync_may_pause_and_only_without_servers() {
+    let may_pause = |mut case: Case, has_servers: bool| {
+        let backup = &mut case.snapshots[1];
+        backup.sync_daemons.clear();
+        backup.table.services.values_mut().for_each(|entry| entry.servers.retain(|_, _| has_servers));
+        !case.violated().contains(&Invariant::Sync)
+    };
+    assert!(may_pause(Case::twins(), false));
+    assert!(!may_pause(Case::twins(), true));
+    assert!(!may_pause(Case::correct(), false));
+}
+
+#[test]
 fn failed_server_outlasts_only_a_drain_that_followed_its_failure() {
     for fails_first in [true, false] {
         let mut case = Case::twins();
@@ -285,6 +309,20 @@ fn stopped_director_may_keep_only_its_table() {
     ] {
         assert!(!passes(&snapshot, ""), "{snapshot:?}");
     }
+}
+
+#[test]
+fn default_sync_daemon_may_stay_only_after_a_crash_with_a_full_run_directory() {
+    let may_stay = |mut case: Case, events: &[fn(&mut Expected, Director)]| {
+        events.iter().for_each(|event| event(&mut case.expected, D1));
+        let snapshot = Snapshot { sync_daemons: vec![DaemonRole::Backup], ..Snapshot::empty(D1) };
+        check_stopped(&case.expected, &snapshot.table, &snapshot, "").is_none()
+    };
+    assert!(may_stay(Case::twins(), &[Expected::fill_run, Expected::kill_vrrpd]));
+    assert!(!may_stay(Case::twins(), &[Expected::fill_run]));
+    assert!(!may_stay(Case::twins(), &[Expected::kill_vrrpd, Expected::fill_run]));
+    assert!(!may_stay(Case::twins(), &[Expected::fill_run, Expected::kill_vrrpd, Expected::reboot]));
+    assert!(!may_stay(Case::correct(), &[Expected::fill_run, Expected::kill_vrrpd]));
 }
 
 #[test]

@@ -29,6 +29,9 @@ impl Cluster {
                     // The stop clears the IPVS table.
                     self.expected.disturb_director(director);
                 }
+                if (op, program) == (DaemonOp::Kill, Program::Vrrpd) {
+                    self.expected.kill_vrrpd(director);
+                }
                 self.director(director).operate(op, program);
             }
             // These have players of their own.
